@@ -94,6 +94,7 @@ type Checkers struct {
 	World   World
 	History history.History
 
+	Stores       *stores
 	Watches      *watches
 	Transactions *transactions
 	Answers      *answers
@@ -127,9 +128,9 @@ func New(w World) *Checkers {
 	c.disks = &disks{World: w}
 	c.log = &log{World: w, disks: c.disks, observers: &c.observers}
 	c.Sessions = newSessions(w, c.disks)
-	locks := &locks{World: w, log: c.log, sessions: c.Sessions}
-	c.Sessions.locks = locks
-	c.writes = &writes{World: w, history: &c.History, disks: c.disks, locks: locks}
+	c.Stores = &stores{World: w, log: c.log, locks: &locks{w, c.Sessions}}
+	c.Sessions.stores = c.Stores
+	c.writes = &writes{World: w, history: &c.History, disks: c.disks, stores: c.Stores}
 	c.contacts = &contacts{World: w}
 	c.stale = &stale{World: w, writes: c.writes}
 	c.gossip = &gossip{World: w}
@@ -168,9 +169,9 @@ func New(w World) *Checkers {
 		&nodes{World: w},
 		c.Services,
 		&states{World: w, disks: c.disks},
-		locks,
 		c.Sessions,
 		c.Watches,
+		c.Stores,
 		&order{World: w},
 		&lists{w, c.writes},
 		c.stale,

@@ -1,10 +1,12 @@
 package check
 
 import (
-	"praetor/catalog"
+	"slices"
+
 	"praetor/internal/state"
 	"praetor/kv"
 	"praetor/raft"
+	"praetor/sim/model"
 )
 
 var (
@@ -30,45 +32,33 @@ var (
 // depends on time.
 type locks struct {
 	World
-	log      *log
 	sessions *sessions
-	used     bool                    // somebody uses sessions or locks
-	clusters perCluster[*state.View] // what each log makes of them
 }
 
-// Committed applies the entries of the log that are new to the state that the log
-// makes, and judges what each of them did.
-func (c *locks) Committed(a Agent, _ raft.Entry, _ *state.View) {
-	if !c.used {
-		return
+// judge judges what an entry of a cluster's log did.
+func (c *locks) judge(id raft.ClusterID, command []byte, prev, next *state.View) {
+	s := lockStep{locks: c, prev: prev, next: next, cmd: keyCommand(command), tenure: c.sessions.tenures.of(id)}
+	s.ends()
+	if next.Ahead == prev.Ahead {
+		s.keys()
+		s.written()
+	} else {
+		s.restored()
 	}
-	id := c.log.disks.cluster(a)
-	view, log := c.clusters.of(id), *c.log.clusters.of(id)
-	if *view == nil {
-		*view = &state.View{KV: kv.New(), Catalog: catalog.New()}
-	}
-	for (*view).Index < uint64(len(log)) {
-		prev, e := *view, log[(*view).Index]
-		before := *prev
-		before.Term = uint64(e.Term)
-		next, _, wake, err := before.Apply(e.Data)
-		if e.Kind != raft.EntryCommand || err != nil { // no command, or one that no server can apply
-			before.Index++
-			*view = &before
-			continue
-		}
-		wake()
-		*view = next
-		s := lockStep{locks: c, prev: prev, next: next, cmd: keyCommand(e.Data), tenure: c.sessions.tenures.of(id)}
-		s.ends()
-		if next.Ahead == prev.Ahead {
-			s.keys()
-			s.written()
-		} else {
-			s.restored()
-		}
-		s.delays()
-	}
+	s.delays()
+}
+
+// sessionsOf returns the sessions that these rules judge. Random users also change
+// theirs in transactions, which only the model can follow.
+func sessionsOf(v *state.View) []*kv.Session {
+	all, _ := v.KV.Sessions(nil)
+	return slices.DeleteFunc(all, func(x *kv.Session) bool { return model.Owns(x.ID) })
+}
+
+// keysOf returns the keys that these rules judge.
+func keysOf(v *state.View) []*kv.Entry {
+	all, _ := v.KV.List("", nil)
+	return slices.DeleteFunc(all, func(e *kv.Entry) bool { return model.Owns(e.Key) })
 }
 
 // keyCommand returns the command about keys in an entry. If the entry is about
@@ -95,14 +85,12 @@ func (s *lockStep) index() raft.Index { return raft.Index(s.next.Index) }
 
 // ends judges which sessions live, and which have ended.
 func (s *lockStep) ends() {
-	now, _ := s.next.KV.Sessions(nil)
-	for _, x := range now {
+	for _, x := range sessionsOf(s.next) {
 		if why := broken(s.next, x); why != "" {
 			s.Fail(ruleOutlives, nil, "session %s lives at index %d, but %s", x.ID, s.index(), why)
 		}
 	}
-	before, _ := s.prev.KV.Sessions(nil)
-	for _, x := range before {
+	for _, x := range sessionsOf(s.prev) {
 		if again, _ := s.next.KV.Session(x.ID, nil); again != nil {
 			continue
 		}
@@ -136,8 +124,7 @@ func (s *lockStep) lost(x *kv.Session, key string) {
 // restored judges what a restore does to the locks: their holders keep them. A key
 // that the backup does not have is gone, and held back as if its session had ended.
 func (s *lockStep) restored() {
-	all, _ := s.next.KV.Sessions(nil)
-	for _, x := range all {
+	for _, x := range sessionsOf(s.next) {
 		for _, key := range s.prev.KV.Held(x.ID) {
 			e, _ := s.next.KV.Get(key, nil)
 			if e == nil {
@@ -158,8 +145,7 @@ func (s *lockStep) deleted(key string) { s.sessions.deleted[key] = s.next.Shown(
 
 // keys judges who holds which lock.
 func (s *lockStep) keys() {
-	now, _ := s.next.KV.List("", nil)
-	for _, e := range now {
+	for _, e := range keysOf(s.next) {
 		old, _ := s.prev.KV.Get(e.Key, nil)
 		if old == nil {
 			old = &kv.Entry{}
@@ -169,8 +155,7 @@ func (s *lockStep) keys() {
 	if s.cmd.Op == kv.OpAcquire {
 		s.taken()
 	}
-	before, _ := s.prev.KV.List("", nil)
-	for _, e := range before {
+	for _, e := range keysOf(s.prev) {
 		if again, _ := s.next.KV.Get(e.Key, nil); again == nil {
 			s.deleted(e.Key)
 		}
@@ -220,7 +205,7 @@ func (s *lockStep) taken() {
 // delays judges what is not held back any more.
 func (s *lockStep) delays() {
 	for _, t := range s.prev.KV.Timers() {
-		if t.Key == "" || s.next.KV.Running(t) {
+		if t.Key == "" || model.Owns(t.Key) || s.next.KV.Running(t) {
 			continue
 		}
 		d, _ := s.prev.KV.Delay(t.Key)

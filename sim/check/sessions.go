@@ -28,7 +28,7 @@ var (
 type sessions struct {
 	World
 	disks   *disks
-	locks   *locks
+	stores  *stores
 	tenures perCluster[tenure]
 
 	destroyed map[string]bool          // sessions that somebody asked to end
@@ -49,7 +49,7 @@ func newSessions(w World, d *disks) *sessions {
 }
 
 // Use is told that somebody uses sessions or locks. Without that nothing is checked.
-func (c *sessions) Use() { c.locks.used = true }
+func (c *sessions) Use() { c.stores.used = true }
 
 // Destroys is told that somebody asks for the end of a session.
 func (c *sessions) Destroys(session string) { c.destroyed[session] = true }
@@ -174,7 +174,7 @@ func (c *sessions) Holds(via string, now Holding, answer any, others []Holding) 
 // and nothing is held back.
 func (c *sessions) Quiet() {
 	for _, a := range servers(c) {
-		if !c.locks.used || !a.Server().Status().Leading {
+		if !c.stores.used || !a.Server().Status().Leading {
 			continue
 		}
 		for _, t := range a.Server().View().KV.Timers() {

@@ -33,7 +33,7 @@ type writes struct {
 	World
 	history  *history.History
 	disks    *disks
-	locks    *locks
+	stores   *stores
 	clusters perCluster[keys]       // what the logs make of the keys
 	txns     map[string]*history.Op // the transactions, by command
 	last     []*history.Op          // of each key, the acknowledged write of the highest index
@@ -195,7 +195,7 @@ func (c *writes) Quiet() {
 
 func (c *writes) present(op *history.Op, a Agent) {
 	v, deleted := a.Server().View(), true
-	if !c.locks.used { // else the end of a session may have deleted it
+	if !c.stores.used { // else the end of a session may have deleted it
 		deleted = !c.keys(a).timeline(op.Key).at(v.Shown()).there
 	}
 	for _, key := range op.Keys() {

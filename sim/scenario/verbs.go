@@ -141,6 +141,7 @@ var table = []verb{
 	{"clients N [via HOSTS] [keys=N] [think=D] [size=BYTES] [mix=KINDS] [stick=1] [dc=DATACENTER|any]", "mix: KIND:WEIGHT, with commas between; stick: each stays with one server", shown},
 	{"lockers N [keys=N] [think=D] [ttl=D] [delay=D] [strays=N] [cas=1] [flags=1]", "clients with sessions, who take locks; of a hundred requests, strays write or delete their keys without one; cas: strays use check-and-set, too; flags: locks are taken with flags", shown},
 	{"services N [names=N] [flip=D]", "on all hosts; one changes every D in the mean", shown},
+	{"users N [think=D] [restores=1]", "programs that send random commands of every kind: keys, sessions, the catalog, queries, transactions; restores: they also restore backups, so use no other clients then", shown},
 	{"lookups N [think=D] [queries=1]", "apps that look services up, each at any agent; with prepared queries, too", shown},
 	{"tokens N [ttl=D] [down=deny|extend-cache]", "programs that use tokens at any agent, while an operator makes and revokes them", shown},
 	{"stop", "ends all workloads", shown},

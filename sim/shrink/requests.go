@@ -17,7 +17,7 @@ import (
 // them asks for can be said as a step of its own.
 
 // workloads are the steps that start one.
-var workloads = []string{"clients", "lockers", "services", "lookups"}
+var workloads = []string{"clients", "lockers", "services", "lookups", "users"}
 
 // workloadOf returns which workload a line starts, or "".
 func workloadOf(line string) string {

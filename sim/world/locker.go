@@ -6,12 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"praetor/catalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"
 	"praetor/sim/check"
 	"praetor/sim/history"
 	"praetor/sim/kernel"
+	"praetor/sim/model"
 )
 
 // locker is a client that uses locks. It creates a session and renews it,
@@ -159,6 +161,7 @@ func (l *locker) newSession(via *host) kv.Session {
 	}
 	c := via.proc.server.View().Catalog
 	nodes, _ := c.Nodes(nil)
+	nodes = slices.DeleteFunc(nodes, func(n *catalog.Node) bool { return model.Owns(n.Node) })
 	if len(nodes) == 0 {
 		x.Node = via.name // which will be refused
 		return x

@@ -98,6 +98,7 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"clients":  (*player).startClients,
 	"lockers":  (*player).startLockers,
 	"services": (*player).startServices,
+	"users":    (*player).startUsers,
 	"lookups":  (*player).startLookups,
 	"tokens":   (*player).startTokens,
 	"stop":     (*player).stopClients,

@@ -98,6 +98,9 @@ func (p *player) stopClients(scenario.Step) error {
 	for _, l := range p.lockers {
 		l.stopped = true
 	}
+	for _, u := range p.users {
+		u.stopped = true
+	}
 	for _, o := range p.operators {
 		o.stopped = true
 	}

@@ -2,7 +2,6 @@ package world
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,6 +16,7 @@ import (
 	"praetor/sim/fault"
 	"praetor/sim/history"
 	"praetor/sim/kernel"
+	"praetor/sim/model"
 	"praetor/sim/scenario"
 )
 
@@ -257,14 +257,8 @@ func (p *player) restore(st scenario.Step) error {
 	if err := state.SaveState(&saved, view); err != nil {
 		return err
 	}
-	id, b := uint64(number), saved.Bytes()
-	var cmds [][]byte
-	for at := 0; at < len(b); at += restorePart {
-		cmds = append(cmds, state.BackupPartCommand(id, uint64(at), b[at:min(at+restorePart, len(b))]))
-	}
-	last := state.RestoreBackupCommand(id)
-	cmds = append(cmds, state.WholeBackupCommand(id, uint64(len(b)), sha256.Sum256(b)), last)
-	p.check.Restores(r.writes, last)
+	cmds := model.Restore(uint64(number), saved.Bytes(), restorePart)
+	p.check.Restores(r.writes, cmds[len(cmds)-1])
 	p.say("operator", "restores a backup with %s", st.Args[0])
 	p.send(via, r, cmds)
 	return nil

@@ -39,6 +39,7 @@ type world struct {
 	net       network
 	clients   []*client
 	lockers   []*locker
+	users     []*user
 	operators []*operator
 	resolvers []*resolver
 	tokens    *tokenWork // or nil

@@ -1,0 +1,240 @@
+package model
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"praetor/catalog"
+)
+
+// changeCatalog runs a command on the catalog.
+func (s *State) changeCatalog(c catalog.Command) Status {
+	defer s.endUnsupported()
+	switch c.Op {
+	case catalog.OpRegister:
+		return s.register(c.Registration.Normalize())
+	case catalog.OpDeregister:
+		s.deregister(c.Deregistration)
+	case catalog.OpLocate:
+		return s.locate(c.Coordinates)
+	case catalog.OpCreateQuery, catalog.OpUpdateQuery:
+		return s.setQuery(c.Op, *c.Query)
+	case catalog.OpDeleteQuery:
+		defer delete(s.queries, fold(c.QueryID))
+		return doneIf(s.queries[fold(c.QueryID)] != nil)
+	}
+	return Done
+}
+
+func (s *State) register(r catalog.Registration) Status {
+	node := fold(r.Node.Node)
+	lacksService := func(c catalog.Check) bool {
+		return c.ServiceID != "" && s.services[refTo(node, c.ServiceID)] == nil && (r.Service == nil || r.Service.ID != c.ServiceID)
+	}
+	if r.Validate() != nil || slices.ContainsFunc(r.Checks, lacksService) {
+		return Refused
+	}
+	if keeps := r.SkipNodeUpdate && s.nodes[node] != nil; !keeps && !s.putNode(r.Node) {
+		return Refused
+	}
+	if r.Service != nil {
+		v, key := *r.Service, refTo(node, r.Service.ID)
+		old := cmp.Or(s.services[key], &catalog.Service{})
+		v.CreateIndex, v.ModifyIndex = old.CreateIndex, old.ModifyIndex
+		put(s, s.services, key, &v, &v.CreateIndex, &v.ModifyIndex)
+	}
+	for _, c := range r.Checks {
+		s.putCheck(node, c)
+	}
+	for _, c := range s.checksOn(node) { // their services may have changed
+		s.putCheck(node, *c)
+	}
+	return Done
+}
+
+// putNode applies the rules for the names and IDs of nodes, and reports whether they
+// allow n.
+func (s *State) putNode(n catalog.Node) bool {
+	named := cmp.Or(s.nodes[fold(n.Node)], &catalog.Node{Node: n.Node})
+	n.Node, n.ID, n.CreateIndex, n.ModifyIndex = named.Node, cmp.Or(n.ID, named.ID), named.CreateIndex, named.ModifyIndex
+	holder := s.nodeWithID(n.ID)
+	renamed := holder != nil && holder != named
+	switch {
+	case n.Address == "":
+		return false
+	case fold(named.ID) != fold(n.ID) && (named.ID != "" || renamed) && s.alive(named):
+		return false // the name is taken
+	case renamed && s.alive(holder) && holder.Address != n.Address:
+		return false // it is a copy of a living machine
+	case renamed:
+		n.CreateIndex = holder.CreateIndex
+		s.deregister(catalog.Deregistration{Node: holder.Node})
+	}
+	put(s, s.nodes, fold(n.Node), &n, &n.CreateIndex, &n.ModifyIndex)
+	return true
+}
+
+func (s *State) nodeWithID(id string) *catalog.Node {
+	for _, n := range where(s.nodes, nil) {
+		if id != "" && fold(n.ID) == fold(id) {
+			return n
+		}
+	}
+	return nil
+}
+
+func (s *State) alive(n *catalog.Node) bool {
+	c := s.checks[refTo(n.Node, catalog.SerfHealth)]
+	return c != nil && c.Status != catalog.Critical
+}
+
+func (s *State) putCheck(node string, c catalog.Check) {
+	key := refTo(node, c.CheckID)
+	old, of := cmp.Or(s.checks[key], &catalog.Check{}), cmp.Or(s.services[refTo(node, c.ServiceID)], &catalog.Service{})
+	c.Node, c.ServiceName, c.ServiceTags = s.nodes[node].Node, of.Service, of.Tags
+	c.CreateIndex, c.ModifyIndex = old.CreateIndex, old.ModifyIndex
+	put(s, s.checks, key, &c, &c.CreateIndex, &c.ModifyIndex)
+}
+
+func (s *State) checksOn(node string) []*catalog.Check {
+	return where(s.checks, func(r ref, _ *catalog.Check) bool { return r.node() == fold(node) })
+}
+
+func (s *State) servicesOn(node string) []*catalog.Service {
+	return where(s.services, func(r ref, _ *catalog.Service) bool { return r.node() == fold(node) })
+}
+
+func (s *State) deregister(d catalog.Deregistration) {
+	node := fold(d.Node)
+	switch {
+	case d.ServiceID != "":
+		delete(s.services, refTo(node, d.ServiceID))
+		maps.DeleteFunc(s.checks, func(r ref, c *catalog.Check) bool { return r.node() == node && c.ServiceID == d.ServiceID })
+	case d.CheckID != "":
+		delete(s.checks, refTo(node, d.CheckID))
+	default:
+		delete(s.nodes, node)
+		delete(s.coordinates, node)
+		maps.DeleteFunc(s.services, func(r ref, _ *catalog.Service) bool { return r.node() == node })
+		maps.DeleteFunc(s.checks, func(r ref, _ *catalog.Check) bool { return r.node() == node })
+	}
+}
+
+func (s *State) locate(list []catalog.Coordinate) Status {
+	status := Refused
+	for _, c := range list {
+		if n := s.nodes[fold(c.Node)]; n != nil {
+			s.coordinates[fold(c.Node)], status = &catalog.Coordinate{Node: n.Node, Coord: c.Coord}, Done
+		}
+	}
+	return status
+}
+
+// instances returns the instances of a service, by node and ID.
+func (s *State) instances(service string) (all []catalog.Instance) {
+	for _, r := range sortedKeys(s.services) {
+		v := s.services[r]
+		if !strings.EqualFold(v.Service, service) {
+			continue
+		}
+		i, checks := catalog.Instance{Node: s.nodes[r.node()], Service: v}, s.checksOn(r.node())
+		for _, owner := range []string{"", v.ID} {
+			i.Checks = append(i.Checks, filter(checks, func(c *catalog.Check) bool { return c.ServiceID == owner })...)
+		}
+		all = append(all, i)
+	}
+	return all
+}
+
+// setQuery creates or updates a prepared query.
+func (s *State) setQuery(op catalog.Op, q catalog.Query) Status {
+	id := fold(q.ID)
+	old := s.queries[id]
+	collides := func(other string, o *catalog.Query) bool {
+		sameName := fold(o.Name) == fold(q.Name) && (q.Name != "" || q.Template.Type != "" && o.Template.Type != "")
+		return other != id && (sameName || fold(q.Name) == other || old == nil && fold(o.Name) == id)
+	}
+	switch {
+	case q.Session != "" && s.sessions[q.Session] == nil:
+		return Refused
+	case op == catalog.OpUpdateQuery && old == nil:
+		return Unmet
+	case op == catalog.OpCreateQuery && old != nil, q.Validate() != nil, len(where(s.queries, collides)) > 0:
+		return Refused
+	case old != nil:
+		q.ID, q.CreateIndex, q.ModifyIndex = old.ID, old.CreateIndex, old.ModifyIndex
+	}
+	put(s, s.queries, id, &q, &q.CreateIndex, &q.ModifyIndex)
+	return Done
+}
+
+// resolve returns the query that an ID or a name stands for, filled in, or nil.
+func (s *State) resolve(asked string) *catalog.Query {
+	if q := s.queries[fold(asked)]; q != nil {
+		if q.Template.Type != "" {
+			return nil
+		}
+		return q
+	}
+	var best *catalog.Query
+	for _, q := range where(s.queries, nil) {
+		switch template := q.Template.Type != ""; {
+		case !template && fold(q.Name) == fold(asked):
+			return q
+		case template && strings.HasPrefix(fold(asked), fold(q.Name)) && (best == nil || len(q.Name) > len(best.Name)):
+			best = q
+		}
+	}
+	if best == nil {
+		return nil
+	}
+	group := ""
+	if best.Template.Regexp == afterHyphen {
+		_, group, _ = strings.Cut(asked, "-")
+	}
+	fill := strings.NewReplacer("${name.full}", asked, "${name.prefix}", best.Name, "${name.suffix}", asked[len(best.Name):], "${match(1)}", group).Replace
+	q := *best
+	q.Service.Service, q.Service.Tags = fill(q.Service.Service), nil
+	for _, tag := range best.Service.Tags {
+		if fill(tag) != "" || !q.Template.RemoveEmptyTags {
+			q.Service.Tags = append(q.Service.Tags, fill(tag))
+		}
+	}
+	return &q
+}
+
+// afterHyphen is the only regular expression of a template that the model knows.
+const afterHyphen = "-(.*)"
+
+// selected returns the instances that a query selects.
+func (s *State) selected(q catalog.ServiceQuery) []catalog.Instance {
+	return filter(s.instances(q.Service), func(i catalog.Instance) bool {
+		fails := func(c *catalog.Check) bool {
+			return (c.Status == catalog.Critical || c.Status == catalog.Warning && q.OnlyPassing) && !slices.Contains(q.IgnoreCheckIDs, c.CheckID)
+		}
+		has := func(tag string) bool {
+			return slices.ContainsFunc(i.Service.Tags, func(t string) bool { return fold(t) == fold(tag) })
+		}
+		misses := func(tag string) bool {
+			if unwanted, not := strings.CutPrefix(tag, "!"); not {
+				return has(unwanted)
+			}
+			return !has(tag)
+		}
+		return !slices.ContainsFunc(i.Checks, fails) && !slices.ContainsFunc(q.Tags, misses) &&
+			hasPairs(i.Node.Meta, q.NodeMeta) && hasPairs(i.Service.Meta, q.ServiceMeta)
+	})
+}
+
+func hasPairs(meta, pairs map[string]string) bool {
+	return !slices.ContainsFunc(sortedKeys(pairs), func(key string) bool {
+		value, has := meta[key]
+		return !has || value != pairs[key]
+	})
+}
+
+func filter[T any](list []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(v T) bool { return !keep(v) })
+}

@@ -1,0 +1,126 @@
+package model
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"praetor/catalog"
+	"praetor/internal/state"
+	"praetor/kv"
+)
+
+// Command is an entry of the log that the model understands. One field is set.
+type Command struct {
+	KV      *kv.Command       `json:",omitempty"`
+	Catalog *catalog.Command  `json:",omitempty"`
+	Txn     []state.Operation `json:",omitempty"`
+}
+
+// Encode returns the command as the log has it.
+func (c Command) Encode() []byte {
+	switch {
+	case c.KV != nil:
+		return state.KVCommand(*c.KV)
+	case c.Catalog != nil:
+		return state.CatalogCommand(*c.Catalog)
+	}
+	return state.TxnCommand(c.Txn)
+}
+
+// Decode is the inverse of Encode. ok is false for a command of another kind.
+func Decode(b []byte) (c Command, ok bool) {
+	_, payload, err := state.SplitCommand(b, state.NewestLevel)
+	switch state.CommandName(b) {
+	case "kvs":
+		c.KV = new(kv.Command)
+		*c.KV, err = kv.DecodeCommand(payload)
+	case "catalog":
+		c.Catalog = new(catalog.Command)
+		*c.Catalog, err = catalog.DecodeCommand(payload)
+	case "txn":
+		c.Txn, err = state.DecodeTxn(payload)
+	default:
+		return c, false
+	}
+	return c, err == nil
+}
+
+var (
+	keyOps     = []string{"set", "cas", "delete", "delete-cas", "delete-tree", "reap", "acquire", "release", "create session", "destroy session", "end lock-delay"}
+	catalogOps = []string{"register", "deregister", "reap", "locate", "create query", "update query", "delete query"}
+)
+
+// String returns the operation and all fields that are set.
+func (c Command) String() string {
+	switch {
+	case c.KV != nil:
+		fields := *c.KV
+		fields.Op = 0
+		return keyOps[c.KV.Op] + " " + text(fields)
+	case c.Catalog != nil:
+		fields := *c.Catalog
+		fields.Op = 0
+		return catalogOps[c.Catalog.Op] + " " + text(fields)
+	}
+	var ops []string
+	for _, op := range c.Txn {
+		verb := op.Verb
+		op.Verb = 0
+		ops = append(ops, verb.String()+" "+text(op))
+	}
+	return "txn: " + strings.Join(ops, "; ")
+}
+
+// text shows a value without its empty fields. So nil and empty look alike, as
+// they do to a client.
+func text(v any) string {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return err.Error()
+	}
+	d := json.NewDecoder(strings.NewReader(string(b)))
+	d.UseNumber()
+	var tree any
+	d.Decode(&tree)
+	return render(tree)
+}
+
+// render writes decoded JSON, and returns "" for an empty value.
+func render(v any) string {
+	var parts []string
+	switch v := v.(type) {
+	case map[string]any:
+		for _, name := range sortedKeys(v) {
+			if s := render(v[name]); s != "" {
+				parts = append(parts, name+":"+s)
+			}
+		}
+		return enclose("{", parts, "}")
+	case []any:
+		for _, element := range v {
+			parts = append(parts, render(element))
+		}
+		return enclose("[", parts, "]")
+	}
+	if v == nil || v == false || v == json.Number("0") {
+		return ""
+	}
+	return fmt.Sprint(v)
+}
+
+func enclose(open string, parts []string, end string) string {
+	if len(parts) == 0 {
+		return ""
+	}
+	return open + strings.Join(parts, " ") + end
+}
+
+// Restore returns the commands that restore a backup, in parts of that size.
+func Restore(id uint64, backup []byte, part int) (commands [][]byte) {
+	for at := 0; at < len(backup); at += part {
+		commands = append(commands, state.BackupPartCommand(id, uint64(at), backup[at:min(at+part, len(backup))]))
+	}
+	return append(commands, state.WholeBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)), state.RestoreBackupCommand(id))
+}

@@ -1,0 +1,140 @@
+package model
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+
+	wire "github.com/miekg/dns"
+
+	"praetor/catalog"
+	"praetor/dns"
+)
+
+// dnsQuestions ask the real DNS handler. An answer is its code and its sorted records.
+func dnsQuestions() []Question {
+	q := &questions{store: Catalog}
+	ask := func(kind uint16, suffix string) func(view, string, waiter) ([]string, uint64) {
+		return func(v view, name string, _ waiter) ([]string, uint64) { return dig(v.Catalog, name+suffix, kind), 0 }
+	}
+	services := []string{"api", "Blue.API", "cache"}
+	for _, kind := range []uint16{wire.TypeA, wire.TypeAAAA, wire.TypeSRV} {
+		what := "DNS, " + wire.TypeToString[kind]
+		add(q, what+" of the service", Never, services, ask(kind, ".service.consul."), func(s *State, name string) []string {
+			wanted := catalog.ServiceQuery{Service: name}
+			if tag, service, ok := strings.Cut(name, "."); ok {
+				wanted = catalog.ServiceQuery{Service: service, Tags: []string{tag}}
+			}
+			return records(kind, s.selected(wanted))
+		})
+		add(q, what+" of the node", Never, nodeNames[:1], ask(kind, ".node.consul."), func(s *State, name string) []string {
+			if n := s.nodes[fold(name)]; n != nil {
+				return reply(addressRecords(kind, n.Address))
+			}
+			return noName
+		})
+	}
+	add(q, "DNS, SRV of the query", Never, []string{"geo", "geo-api"}, ask(wire.TypeSRV, ".query.consul."), func(s *State, name string) []string {
+		if found := s.resolve(name); found != nil {
+			return records(wire.TypeSRV, s.selected(found.Service))
+		}
+		return noName
+	})
+	add(q, "DNS, PTR of", Never, addresses,
+		func(v view, ip string, _ waiter) ([]string, uint64) {
+			name, _ := wire.ReverseAddr(ip)
+			return dig(v.Catalog, name, wire.TypePTR), 0
+		},
+		func(s *State, ip string) []string {
+			names := each(s.nodesAt(ip), func(n *catalog.Node) string { return n.Node + ".node.dc1.consul." })
+			if len(names) == 0 {
+				names = each(s.servicesAt(ip), func(name string) string { return name + ".service.dc1.consul." })
+			}
+			if len(names) == 0 {
+				return noName
+			}
+			return reply(names)
+		})
+	return q.all
+}
+
+var noName = []string{"NXDOMAIN"}
+
+func reply(records []string) []string {
+	return append([]string{"NOERROR"}, set(each(records, fold))...)
+}
+
+// records returns the answer about healthy instances.
+func records(kind uint16, instances []catalog.Instance) []string {
+	if len(instances) == 0 {
+		return noName
+	}
+	var found []string
+	for _, i := range instances {
+		ip, weight := cmp.Or(i.Service.Address, i.Node.Address), i.Service.Weights.Passing
+		if slices.ContainsFunc(i.Checks, func(c *catalog.Check) bool { return c.Status == catalog.Warning }) {
+			weight = i.Service.Weights.Warning
+		}
+		if kind == wire.TypeSRV {
+			found = append(found, fmt.Sprintf("%s port %d weight %d", ip, i.Service.Port, weight))
+		}
+		found = append(found, addressRecords(kind, ip)...)
+	}
+	return reply(found)
+}
+
+func addressRecords(kind uint16, ip string) []string {
+	if v6 := strings.Contains(ip, ":"); kind == wire.TypeA && !v6 || kind == wire.TypeAAAA && v6 {
+		return []string{ip}
+	}
+	return nil
+}
+
+// dig asks a question over TCP. It gives the target of an SRV record by its address.
+func dig(c *catalog.State, name string, kind uint16) []string {
+	h, err := dns.NewHandler(dns.DefaultConfig(), source{c})
+	if err != nil {
+		panic(err) // the default configuration is sound
+	}
+	q := &wire.Msg{Question: []wire.Question{{Name: name, Qtype: kind, Qclass: wire.ClassINET}}}
+	m := h.Reply(context.Background(), shuffler(), q, dns.TCP)
+	data := func(rr wire.RR) string { return strings.TrimPrefix(rr.String(), rr.Header().String()) }
+	found := each(m.Answer, func(rr wire.RR) string {
+		srv, ok := rr.(*wire.SRV)
+		if !ok {
+			return data(rr)
+		}
+		glue := filter(m.Extra, func(rr wire.RR) bool { return rr.Header().Name == srv.Target && rr.Header().Rrtype != wire.TypeTXT })
+		return fmt.Sprintf("%s port %d weight %d", strings.Join(each(glue, data), ","), srv.Port, srv.Weight)
+	})
+	return append([]string{wire.RcodeToString[m.Rcode]}, reply(found)[1:]...)
+}
+
+// source is a dns.Source of one catalog.
+type source struct{ *catalog.State }
+
+func (s source) Node(_ context.Context, _, name string) (*catalog.Node, error) {
+	return first(s.State.Node(name, nil)), nil
+}
+
+func (s source) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
+	return first(s.Instances(name, nil)), nil
+}
+
+func (s source) ByAddress(_ context.Context, _ string, ip netip.Addr) (dns.Holders, error) {
+	return dns.Holders{Nodes: first(s.NodesByAddress(ip, nil)), Services: s.ServicesByAddress(ip)}, nil
+}
+
+func (s source) Query(_ context.Context, rng *rand.Rand, _, name string, who catalog.Asker) (*dns.QueryAnswer, error) {
+	q, _, err := s.Resolve(name, nil)
+	if err != nil {
+		return nil, nil // there is no such query
+	}
+	return &dns.QueryAnswer{Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, who, catalog.Elsewhere{}, rng)}, nil
+}
+
+func (source) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }

@@ -1,0 +1,110 @@
+package model
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"praetor/catalog"
+	"praetor/internal/state"
+	"praetor/kv"
+)
+
+// run is a real state with the model beside it.
+type run struct {
+	*testing.T
+	*Replay
+	rng *rand.Rand
+}
+
+func newRun(t *testing.T, seed uint64) *run {
+	return &run{t, NewReplay(state.NewMachine().View), rand.New(rand.NewPCG(seed, 1))}
+}
+
+func (r *run) must(p *Problem) {
+	r.Helper()
+	if p != nil {
+		r.Fatalf("index %d: %s", r.view.Index, p.Text)
+	}
+}
+
+func (r *run) apply(command []byte) state.Result {
+	r.Helper()
+	v, result, wake, err := r.view.Apply(command)
+	if err != nil {
+		r.Fatal(err)
+	}
+	wake()
+	r.must(r.Step(command, v, result))
+	return result
+}
+
+func (r *run) save(write func(*bytes.Buffer) error) []byte {
+	var b bytes.Buffer
+	if err := write(&b); err != nil {
+		r.Fatal(err)
+	}
+	return b.Bytes()
+}
+
+func TestTheStoresAgreeWithTheModel(t *testing.T) {
+	ends := map[Status]int{}
+	for seed := range uint64(20) {
+		r := newRun(t, seed)
+		var backup []byte
+		for n := 1; n <= 600; n++ {
+			c := Draw(r.rng, r.view)
+			r.must(Lost(c))
+			ends[OutcomeOf(r.apply(c.Encode())).Status]++
+			switch n % 100 {
+			case 0:
+				loaded, err := state.LoadView(bytes.NewReader(r.save(func(b *bytes.Buffer) error { return state.SaveView(b, r.view) })))
+				if err != nil {
+					t.Fatal(err)
+				}
+				r.must(Compare(loaded, r.view))
+			case 40:
+				backup = r.save(func(b *bytes.Buffer) error { return state.SaveState(b, r.view) })
+			case 60:
+				for _, command := range Restore(uint64(n), backup, 1000) {
+					if result := r.apply(command); !result.OK {
+						t.Fatalf("seed %d: restore: %+v", seed, result)
+					}
+				}
+			}
+		}
+	}
+	if ends[Done] < 6000 || ends[Unmet] < 600 || ends[Refused] < 600 {
+		t.Errorf("the commands end as %v, which leaves one side untested", ends)
+	}
+}
+
+// Each case lets the real state do something else than the log says.
+func TestEachKindOfProblemIsFound(t *testing.T) {
+	set := func(value string) []byte { return state.KVCommand(kv.Command{Key: "u/a", Value: []byte(value)}) }
+	node := state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "x1", Address: addresses[0]}})
+	for _, c := range []struct {
+		logged, applied []byte
+		wakes           bool
+		want            Kind
+		text            string
+	}{
+		{set("1"), state.KVCommand(kv.Command{Op: kv.OpCAS, Key: "u/a", CAS: 7}), true, WrongOutcome, "unmet"},
+		{node, state.DeregisterCommand(catalog.Deregistration{Node: "x2"}), true, WrongAnswer, "x1"},
+		{set("1"), set("1"), false, NotWoken, "the key u/a"},
+	} {
+		r := newRun(t, 1)
+		v, result, wake, _ := r.view.Apply(c.applied)
+		if c.wakes {
+			wake()
+		}
+		p := r.Step(c.logged, v, result)
+		for turn := uint64(0); p == nil && turn < askEvery; turn++ {
+			p = r.ask(turn)
+		}
+		if p == nil || p.Kind != c.want || !strings.Contains(p.Text, c.text) {
+			t.Errorf("got %+v, want kind %d with %q", p, c.want, c.text)
+		}
+	}
+}

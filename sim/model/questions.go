@@ -1,0 +1,285 @@
+package model
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"praetor/catalog"
+	"praetor/internal/radix"
+	"praetor/internal/state"
+	"praetor/kv"
+)
+
+// A Question is something that a client can read.
+type Question struct {
+	Name  string
+	Store Store
+	Waits Waits
+	Ask   func(*state.View, *radix.Waiter) (answer any, index uint64) // the real state
+	Want  func(*State) any                                            // the model
+}
+
+// Store says which of the two stores answers a question.
+type Store uint8
+
+// The stores.
+const (
+	Keys Store = iota
+	Catalog
+)
+
+// changed reports whether the store differs between two views.
+func (s Store) changed(a, b *state.View) bool {
+	return s == Keys && a.KV != b.KV || s == Catalog && a.Catalog != b.Catalog
+}
+
+// Waits says whether a blocking query can wait for a new answer.
+type Waits uint8
+
+// The kinds of waiting.
+const (
+	Never   Waits = iota
+	Roughly       // it may also wake for the same answer
+	Exactly
+)
+
+// Questions are the reads of every kind, about all that Draw writes.
+var Questions = slices.Concat(keyQuestions(), nodeQuestions(), serviceQuestions(), queryQuestions(), dnsQuestions())
+
+// questions gathers the questions of one store.
+type questions struct {
+	store Store
+	all   []Question
+}
+
+// add adds one question for each name.
+func add[A any](to *questions, what string, waits Waits, names []string, ask func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
+	for _, name := range names {
+		to.all = append(to.all, Question{
+			Name: strings.TrimSpace(what + " " + name), Store: to.store, Waits: waits,
+			Ask:  func(v *state.View, w *radix.Waiter) (any, uint64) { return ask(v, name, w) },
+			Want: func(s *State) any { return want(s, name) },
+		})
+	}
+}
+
+// once is the names of a question that takes none.
+var once = []string{""}
+
+type (
+	view   = *state.View
+	waiter = *radix.Waiter
+)
+
+func keyQuestions() []Question {
+	q := &questions{store: Keys}
+	add(q, "the key", Exactly, keyNames,
+		func(v view, key string, w waiter) (*kv.Entry, uint64) { return v.KV.Get(key, w) },
+		func(s *State, key string) *kv.Entry { return s.keys[key] })
+	add(q, "the keys under", Exactly, append(once, prefixes...),
+		func(v view, prefix string, w waiter) ([]*kv.Entry, uint64) { return v.KV.List(prefix, w) },
+		(*State).under)
+	add(q, "the directory", Roughly, prefixes,
+		func(v view, prefix string, w waiter) ([]string, uint64) { return v.KV.Keys(prefix, "/", w) },
+		func(s *State, prefix string) (names []string) {
+			for _, e := range s.under(prefix) {
+				names = append(names, prefix+strings.SplitAfter(e.Key[len(prefix):], "/")[0])
+			}
+			return slices.Compact(names)
+		})
+	add(q, "the session", Exactly, sessionIDs,
+		func(v view, id string, w waiter) (*kv.Session, uint64) { return v.KV.Session(id, w) },
+		func(s *State, id string) *kv.Session { return s.sessions[id] })
+	add(q, "the sessions", Exactly, once,
+		func(v view, _ string, w waiter) ([]*kv.Session, uint64) { return v.KV.Sessions(w) },
+		func(s *State, _ string) []*kv.Session { return where(s.sessions, nil) })
+	add(q, "the sessions of", Exactly, nodeNames,
+		func(v view, node string, w waiter) ([]*kv.Session, uint64) { return v.KV.NodeSessions(node, w) },
+		func(s *State, node string) []*kv.Session {
+			return where(s.sessions, func(_ string, x *kv.Session) bool { return fold(x.Node) == fold(node) })
+		})
+	add(q, "the locks of", Never, sessionIDs,
+		func(v view, id string, _ waiter) ([]string, uint64) { return v.KV.Held(id), 0 },
+		func(s *State, id string) []string {
+			return each(s.heldBy(id), func(e *kv.Entry) string { return e.Key })
+		})
+	add(q, "the TTLs and lock-delays", Never, once,
+		func(v view, _ string, _ waiter) ([]kv.Timer, uint64) { return v.KV.Timers(), 0 },
+		func(s *State, _ string) []kv.Timer { return s.timers() })
+	return q.all
+}
+
+func nodeQuestions() []Question {
+	q := &questions{store: Catalog}
+	add(q, "the nodes", Exactly, once,
+		func(v view, _ string, w waiter) ([]*catalog.Node, uint64) { return v.Catalog.Nodes(w) },
+		func(s *State, _ string) []*catalog.Node { return where(s.nodes, nil) })
+	add(q, "the node", Exactly, nodeNames,
+		func(v view, name string, w waiter) (*catalog.Node, uint64) { return v.Catalog.Node(name, w) },
+		func(s *State, name string) *catalog.Node { return s.nodes[fold(name)] })
+	add(q, "the node with the ID", Exactly, nodeIDs,
+		func(v view, id string, w waiter) (*catalog.Node, uint64) { return v.Catalog.NodeByID(id, w) },
+		(*State).nodeWithID)
+	add(q, "the node whose ID begins with", Roughly, []string{"ID-"},
+		func(v view, prefix string, w waiter) (*catalog.Node, uint64) {
+			return v.Catalog.NodeByIDPrefix(prefix, w)
+		},
+		func(s *State, prefix string) *catalog.Node {
+			if found := where(s.nodes, func(_ string, n *catalog.Node) bool { return strings.HasPrefix(fold(n.ID), fold(prefix)) }); len(found) == 1 {
+				return found[0]
+			}
+			return nil
+		})
+	add(q, "the nodes at", Exactly, addresses,
+		func(v view, ip string, w waiter) ([]*catalog.Node, uint64) {
+			return v.Catalog.NodesByAddress(netip.MustParseAddr(ip), w)
+		},
+		(*State).nodesAt)
+	add(q, "the checks on", Exactly, nodeNames,
+		func(v view, node string, w waiter) ([]*catalog.Check, uint64) { return v.Catalog.NodeChecks(node, w) },
+		(*State).checksOn)
+	add(q, "the checks that are", Exactly, append([]string{catalog.AnyState}, statuses...),
+		func(v view, status string, w waiter) ([]*catalog.Check, uint64) {
+			return v.Catalog.ChecksInState(status, w)
+		},
+		func(s *State, status string) []*catalog.Check {
+			return where(s.checks, func(_ ref, c *catalog.Check) bool { return status == catalog.AnyState || c.Status == status })
+		})
+	add(q, "the coordinates", Exactly, once,
+		func(v view, _ string, w waiter) ([]*catalog.Coordinate, uint64) { return v.Catalog.Coordinates(w) },
+		func(s *State, _ string) []*catalog.Coordinate { return where(s.coordinates, nil) })
+	add(q, "the coordinate of", Exactly, nodeNames[:2],
+		func(v view, node string, w waiter) (*catalog.Coordinate, uint64) {
+			return v.Catalog.Coordinate(node, w)
+		},
+		func(s *State, node string) *catalog.Coordinate { return s.coordinates[fold(node)] })
+	return q.all
+}
+
+func serviceQuestions() []Question {
+	q := &questions{store: Catalog}
+	add(q, "the services on", Exactly, nodeNames,
+		func(v view, node string, w waiter) ([]any, uint64) {
+			n, services, index := v.Catalog.NodeServices(node, w)
+			return []any{n, services}, index
+		},
+		func(s *State, node string) []any { return []any{s.nodes[fold(node)], s.servicesOn(node)} })
+	add(q, "the services with their tags", Exactly, once,
+		func(v view, _ string, w waiter) ([][]string, uint64) {
+			tags, index := v.Catalog.Services(w)
+			return each(sortedKeys(tags), func(name string) []string { return append([]string{name}, tags[name]...) }), index
+		},
+		func(s *State, _ string) [][]string {
+			tags := map[string][]string{}
+			for _, v := range where(s.services, nil) {
+				tags[v.Service] = append(tags[v.Service], v.Tags...)
+			}
+			return each(sortedKeys(tags), func(name string) []string { return append([]string{name}, set(tags[name])...) })
+		})
+	add(q, "the instances of", Exactly, serviceNames,
+		func(v view, name string, w waiter) ([]catalog.Instance, uint64) { return v.Catalog.Instances(name, w) },
+		(*State).instances)
+	add(q, "all instances", Exactly, once,
+		func(v view, _ string, w waiter) ([]catalog.Instance, uint64) { return v.Catalog.AllInstances(w) },
+		func(s *State, _ string) []catalog.Instance {
+			names := each(where(s.services, nil), func(v *catalog.Service) string { return fold(v.Service) })
+			return slices.Concat(each(set(names), s.instances)...)
+		})
+	add(q, "the checks of the service", Exactly, serviceNames,
+		func(v view, name string, w waiter) ([]*catalog.Check, uint64) {
+			return v.Catalog.ServiceChecks(name, w)
+		},
+		func(s *State, name string) []*catalog.Check {
+			return slices.Concat(each(s.instances(name), func(i catalog.Instance) []*catalog.Check {
+				return filter(i.Checks, func(c *catalog.Check) bool { return c.ServiceID != "" })
+			})...)
+		})
+	add(q, "the services at", Never, addresses,
+		func(v view, ip string, _ waiter) ([]string, uint64) {
+			return v.Catalog.ServicesByAddress(netip.MustParseAddr(ip)), 0
+		},
+		(*State).servicesAt)
+	return q.all
+}
+
+func queryQuestions() []Question {
+	q := &questions{store: Catalog}
+	add(q, "the prepared queries", Exactly, once,
+		func(v view, _ string, w waiter) ([]*catalog.Query, uint64) { return v.Catalog.Queries(w) },
+		func(s *State, _ string) []*catalog.Query { return where(s.queries, nil) })
+	add(q, "the prepared query", Exactly, queryIDs,
+		func(v view, id string, w waiter) (*catalog.Query, uint64) { return v.Catalog.Query(id, w) },
+		func(s *State, id string) *catalog.Query { return s.queries[fold(id)] })
+	add(q, "the query that stands for", Roughly, askedNames,
+		func(v view, name string, w waiter) (*catalog.Query, uint64) {
+			found, index, _ := v.Catalog.Resolve(name, w)
+			return found, index
+		},
+		(*State).resolve)
+	add(q, "the result of the query", Never, askedNames,
+		func(v view, name string, _ waiter) ([]string, uint64) {
+			found, _, err := v.Catalog.Resolve(name, nil)
+			if err != nil {
+				return nil, 0
+			}
+			return From(v).ranked(found, v.Catalog.Execute(found, catalog.Asker{}, catalog.Elsewhere{}, shuffler()).Instances, false), 0
+		},
+		func(s *State, name string) []string {
+			found := s.resolve(name)
+			if found == nil {
+				return nil
+			}
+			return s.ranked(found, s.selected(found.Service), true)
+		})
+	return q.all
+}
+
+// ranked returns the names of the instances, sorted, and then their distances from the
+// node that the query wants to be near to: in the order of the list, or sorted.
+func (s *State) ranked(q *catalog.Query, list []catalog.Instance, sorted bool) []string {
+	names := set(each(list, func(i catalog.Instance) string { return i.Node.Node + "/" + i.Service.ID }))
+	from := s.coordinates[fold(q.Service.Near)]
+	if from == nil {
+		return names
+	}
+	distances := each(list, func(i catalog.Instance) int64 {
+		switch to := s.coordinates[fold(i.Node.Node)]; to {
+		case from:
+			return 0
+		case nil:
+			return 1 << 62
+		default:
+			return int64(from.Coord.DistanceTo(to.Coord))
+		}
+	})
+	if sorted {
+		slices.Sort(distances)
+	}
+	return append(names, fmt.Sprint(distances))
+}
+
+func (s *State) nodesAt(ip string) []*catalog.Node {
+	return where(s.nodes, func(_ string, n *catalog.Node) bool { return n.Address == ip })
+}
+
+func (s *State) servicesAt(ip string) []string {
+	at := where(s.services, func(_ ref, v *catalog.Service) bool { return v.Address == ip })
+	return set(each(at, func(v *catalog.Service) string { return v.Service }))
+}
+
+// shuffler returns the random numbers for an answer whose order does not count.
+func shuffler() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
+
+func each[A, B any](list []A, f func(A) B) (mapped []B) {
+	for _, a := range list {
+		mapped = append(mapped, f(a))
+	}
+	return mapped
+}
+
+// set returns the values sorted, each once.
+func set[T cmp.Ordered](list []T) []T { return slices.Compact(slices.Sorted(slices.Values(list))) }

@@ -1,0 +1,171 @@
+package model
+
+import (
+	"cmp"
+	"maps"
+
+	"praetor/catalog"
+	"praetor/internal/state"
+	"praetor/kv"
+)
+
+// Replay follows a real state, entry by entry, with the model beside it.
+type Replay struct {
+	model  *State
+	view   *state.View
+	watch  Watch
+	mirror mirror
+}
+
+// NewReplay begins at a real state, which it takes to be right.
+func NewReplay(v *state.View) *Replay {
+	r := &Replay{model: From(v), view: v}
+	r.watch.See(v, false)
+	return r
+}
+
+// askEvery spreads the questions over so many entries. A wrong answer mostly stays for
+// longer than that.
+const askEvery = 8
+
+// Step judges that a command has led the real state to v, with that result. The command
+// is nil for an entry of Raft's own.
+func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Problem {
+	before := r.view
+	r.view = v
+	c, known := Decode(command)
+	switch {
+	case v.Ahead != before.Ahead:
+		return cmp.Or(r.restored(before), r.watch.See(v, false))
+	case !known:
+		return r.watch.See(v, true)
+	}
+	if got, want := OutcomeOf(result), r.model.Apply(v.Shown(), c); !same(got, want) {
+		return problem(WrongOutcome, "%v: the outcome is %s, and not %s", c, shown(got), shown(want))
+	}
+	// A transaction may undo its own change, and a reap raises the indexes of empty answers.
+	single := c.KV != nil && c.KV.Op != kv.OpReap || c.Catalog != nil && c.Catalog.Op != catalog.OpReap
+	p := cmp.Or(r.ask(v.Index), r.watch.See(v, single), r.mirror.follow(v))
+	if p != nil {
+		p.Text += "; the last command was " + c.String()
+	}
+	return p
+}
+
+// ask compares the answers to the questions whose turn it is.
+func (r *Replay) ask(turn uint64) *Problem {
+	for i := int(turn % askEvery); i < len(Questions); i += askEvery {
+		q := Questions[i]
+		if got, want := first(q.Ask(r.view, nil)), q.Want(r.model); !same(got, want) {
+			return problem(WrongAnswer, "%s: %s, and not %s", q.Name, shown(got), shown(want))
+		}
+	}
+	return nil
+}
+
+// restored judges the restore of the backup that the state before it holds. A restore
+// draws new indexes, so the model compares the rest and then begins anew.
+func (r *Replay) restored(before *state.View) *Problem {
+	loaded, err := state.LoadView(before.Backup.Read())
+	if err != nil {
+		return problem(WrongOutcome, "a backup was restored that cannot be read: %v", err)
+	}
+	want, got := r.model, From(r.view)
+	want.index = r.view.Shown()
+	// A session may end although the backup has its node and checks, if they belong to
+	// another machine or service there.
+	for _, x := range where(want.sessions, func(id string, x *kv.Session) bool { return got.sessions[id] == nil && want.external(x.Node, nil) }) {
+		want.end(x)
+	}
+	want.restore(From(loaded))
+	r.model = got
+	for i, table := range got.content() {
+		if wanted := want.content()[i]; !same(table, wanted) {
+			return problem(WrongOutcome, "a restore leaves %s, and not %s", shown(table), shown(wanted))
+		}
+	}
+	return nil
+}
+
+// restore replaces the queries, the nodes without an agent, and the keys by those of a backup.
+func (s *State) restore(saved *State) {
+	s.queries = maps.Clone(saved.queries)
+	maps.DeleteFunc(s.queries, func(_ string, q *catalog.Query) bool { return q.Session != "" && s.sessions[q.Session] == nil })
+	for _, n := range where(s.nodes, s.external) {
+		s.deregister(catalog.Deregistration{Node: n.Node})
+	}
+	for _, n := range where(saved.nodes, saved.external) {
+		if s.nodes[fold(n.Node)] != nil || s.nodeWithID(n.ID) != nil {
+			continue // an agent has the name or the ID
+		}
+		s.nodes[fold(n.Node)] = n
+		for _, v := range saved.servicesOn(n.Node) {
+			s.services[refTo(n.Node, v.ID)] = v
+		}
+		for _, c := range saved.checksOn(n.Node) {
+			s.checks[refTo(n.Node, c.CheckID)] = c
+		}
+	}
+	s.endUnsupported()
+	s.restoreKeys(saved)
+}
+
+func (s *State) external(node string, _ *catalog.Node) bool {
+	return s.checks[refTo(node, catalog.SerfHealth)] == nil
+}
+
+// content returns the tables that a restore replaces, without indexes.
+func (s *State) content() []any {
+	return []any{
+		each(where(s.nodes, nil), func(p *catalog.Node) catalog.Node {
+			n := *p
+			n.Node, n.CreateIndex, n.ModifyIndex = fold(n.Node), 0, 0
+			return n
+		}),
+		each(where(s.services, nil), func(p *catalog.Service) catalog.Service { v := *p; v.CreateIndex, v.ModifyIndex = 0, 0; return v }),
+		each(where(s.checks, nil), func(p *catalog.Check) catalog.Check {
+			c := *p
+			c.Node, c.CreateIndex, c.ModifyIndex = fold(c.Node), 0, 0
+			return c
+		}),
+		where(s.sessions, nil),
+		each(where(s.queries, nil), func(p *catalog.Query) catalog.Query {
+			q := *p
+			q.ID, q.CreateIndex, q.ModifyIndex = fold(q.ID), 0, 0
+			return q
+		}),
+		each(where(s.keys, nil), func(p *kv.Entry) kv.Entry { e := *p; e.CreateIndex = 0; return e }),
+		s.timers(),
+	}
+}
+
+// mirror is a client that keeps a copy of some keys, and asks only for what has changed.
+type mirror struct {
+	keys  map[string]*kv.Entry
+	index uint64
+}
+
+// follow brings the copy up to date now and then, and compares it with the keys.
+func (m *mirror) follow(v *state.View) *Problem {
+	if v.Index%7 > 1 { // so it sees both single entries and several at once
+		return nil
+	}
+	prefix, since := prefixes[0], m.index
+	changes, index := v.KV.Changes(prefix, since, nil)
+	if m.index = index; !changes.Complete {
+		m.keys = map[string]*kv.Entry{}
+	}
+	for _, d := range changes.Deleted {
+		delete(m.keys, d.Key)
+	}
+	for _, e := range append(changes.Added, changes.Updated...) {
+		if same(m.keys[e.Key], e) {
+			return problem(WrongAnswer, "the changes since index %d have %s, which is older", since, shown(e))
+		}
+		m.keys[e.Key] = e
+	}
+	if got, want := where(m.keys, nil), first(v.KV.List(prefix, nil)); !same(got, want) {
+		return problem(WrongAnswer, "the changes since index %d lead to %s, and not to %s", since, shown(got), shown(want))
+	}
+	return nil
+}

@@ -1,0 +1,292 @@
+package model
+
+import (
+	"cmp"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"praetor/catalog"
+	"praetor/internal/state"
+	"praetor/kv"
+)
+
+// State is the whole replicated state. A row is replaced, never changed.
+type State struct {
+	index uint64 // of the command that runs
+
+	keys     map[string]*kv.Entry
+	sessions map[string]*kv.Session
+	delays   map[string]kv.Delay
+
+	// Names of nodes and IDs of queries are in lower case here.
+	nodes       map[string]*catalog.Node
+	services    map[ref]*catalog.Service
+	checks      map[ref]*catalog.Check
+	coordinates map[string]*catalog.Coordinate
+	queries     map[string]*catalog.Query
+}
+
+// ref names a service or a check: the node, a zero byte, and the ID.
+type ref string
+
+func refTo(node, id string) ref { return ref(fold(node) + "\x00" + id) }
+
+func (r ref) node() string { return string(r[:strings.IndexByte(string(r), 0)]) }
+
+func fold(name string) string { return strings.ToLower(name) }
+
+// From returns a model with the content of a real state.
+func From(v *state.View) *State {
+	s := &State{
+		keys: map[string]*kv.Entry{}, sessions: map[string]*kv.Session{}, delays: map[string]kv.Delay{},
+		nodes: map[string]*catalog.Node{}, services: map[ref]*catalog.Service{}, checks: map[ref]*catalog.Check{},
+		coordinates: map[string]*catalog.Coordinate{}, queries: map[string]*catalog.Query{},
+	}
+	for _, e := range first(v.KV.List("", nil)) {
+		s.keys[e.Key] = e
+	}
+	for _, x := range first(v.KV.Sessions(nil)) {
+		s.sessions[x.ID] = x
+	}
+	for _, t := range v.KV.Timers() {
+		if d, ok := v.KV.Delay(t.Key); ok {
+			s.delays[d.Key] = d
+		}
+	}
+	for _, n := range first(v.Catalog.Nodes(nil)) {
+		s.nodes[fold(n.Node)] = n
+	}
+	for _, i := range first(v.Catalog.AllInstances(nil)) {
+		s.services[refTo(i.Node.Node, i.Service.ID)] = i.Service
+	}
+	for _, c := range first(v.Catalog.ChecksInState(catalog.AnyState, nil)) {
+		s.checks[refTo(c.Node, c.CheckID)] = c
+	}
+	for _, c := range first(v.Catalog.Coordinates(nil)) {
+		s.coordinates[fold(c.Node)] = c
+	}
+	for _, q := range first(v.Catalog.Queries(nil)) {
+		s.queries[fold(q.ID)] = q
+	}
+	return s
+}
+
+func (s *State) clone() State {
+	return State{
+		s.index, maps.Clone(s.keys), maps.Clone(s.sessions), maps.Clone(s.delays), maps.Clone(s.nodes),
+		maps.Clone(s.services), maps.Clone(s.checks), maps.Clone(s.coordinates), maps.Clone(s.queries),
+	}
+}
+
+// Status says how a command has ended.
+type Status string
+
+// The ends of a command. Only Done changes anything.
+const (
+	Done    Status = "done"
+	Unmet   Status = "unmet" // its condition did not hold
+	Refused Status = "refused"
+)
+
+func doneIf(condition bool) Status {
+	if condition {
+		return Done
+	}
+	return Unmet
+}
+
+// Outcome is what a client is told of a command.
+type Outcome struct {
+	Status  Status
+	Results []state.OpResult // of a transaction that is done
+	Failed  []int            // the operations that a transaction has failed by
+}
+
+// OutcomeOf returns the outcome that a real result tells.
+func OutcomeOf(r state.Result) Outcome {
+	o := Outcome{Status: doneIf(r.OK)}
+	if r.Err != "" {
+		o.Status = Refused
+	}
+	if txn, err := state.DecodeOutcome(r.Data); err == nil {
+		o.Results = txn.Results
+		for _, e := range txn.Errors {
+			o.Failed = append(o.Failed, e.Op)
+		}
+	}
+	return o
+}
+
+// Apply runs a command as the entry with that index.
+func (s *State) Apply(index uint64, c Command) Outcome {
+	s.index = index
+	switch {
+	case c.KV != nil:
+		return Outcome{Status: s.changeKeys(*c.KV)}
+	case c.Catalog != nil:
+		return Outcome{Status: s.changeCatalog(*c.Catalog)}
+	}
+	before, out := s.clone(), Outcome{Status: Done}
+	for i, op := range c.Txn {
+		run := s.onRow
+		if op.Entry != nil {
+			run = s.onKey
+		}
+		results, ok := run(op)
+		if out.Results = append(out.Results, results...); !ok {
+			out.Failed = append(out.Failed, i)
+		}
+	}
+	if len(out.Failed) > 0 {
+		*s, out.Status, out.Results = before, Unmet, nil
+	}
+	return out
+}
+
+// onKey runs an operation of a transaction on a key.
+func (s *State) onKey(op state.Operation) (results []state.OpResult, ok bool) {
+	key := op.Entry.Key
+	e := s.keys[key]
+	write := func(o kv.Op) bool {
+		return s.changeKeys(kv.Command{Op: o, Key: key, Value: op.Entry.Value, Flags: op.Entry.Flags, CAS: op.Index, Session: op.Entry.Session}) == Done
+	}
+	switch op.Verb {
+	case state.VerbGet:
+		return []state.OpResult{{Entry: e}}, e != nil
+	case state.VerbGetOrEmpty:
+		return []state.OpResult{{Entry: cmp.Or(e, &kv.Entry{Key: key})}}, true
+	case state.VerbGetTree:
+		for _, e := range s.under(key) {
+			results = append(results, state.OpResult{Entry: e})
+		}
+		return results, true
+	case state.VerbCheckNotExists:
+		return nil, e == nil
+	case state.VerbDelete:
+		return nil, write(kv.OpDelete)
+	case state.VerbDeleteCAS:
+		return nil, write(kv.OpDeleteCAS)
+	case state.VerbDeleteTree:
+		return nil, write(kv.OpDeleteTree)
+	case state.VerbCheckIndex:
+		ok = e != nil && e.ModifyIndex == op.Index
+	case state.VerbCheckSession:
+		ok = e != nil && e.Session == op.Entry.Session
+	case state.VerbSet:
+		ok = write(kv.OpSet)
+	case state.VerbCAS:
+		ok = write(kv.OpCAS)
+	case state.VerbLock:
+		ok = write(kv.OpAcquire)
+	case state.VerbUnlock:
+		ok = write(kv.OpRelease)
+	}
+	if !ok {
+		return nil, false
+	}
+	short := *s.keys[key]
+	short.Value = nil
+	return []state.OpResult{{Entry: &short}}, true
+}
+
+// onRow runs an operation of a transaction on a node, a service or a check.
+func (s *State) onRow(op state.Operation) (results []state.OpResult, ok bool) {
+	r := op.Row.Normalize()
+	row, index := s.row(r)
+	switch op.Verb {
+	case state.VerbGet:
+		ok = index > 0
+	case state.VerbSet, state.VerbCAS:
+		if r.Service != nil || len(r.Checks) > 0 {
+			r.SkipNodeUpdate, r.Node.Address = true, "" // the node must exist
+		}
+		ok = (op.Verb == state.VerbSet || op.Index == index) && s.changeCatalog(catalog.Command{Registration: r}) == Done
+		row, _ = s.row(r)
+	case state.VerbDelete, state.VerbDeleteCAS:
+		if op.Verb == state.VerbDeleteCAS && (index == 0 || op.Index != index) {
+			return nil, false
+		}
+		d := catalog.Deregistration{Node: r.Node.Node}
+		switch {
+		case row.Service != nil:
+			d.ServiceID = row.Service.ID
+		case row.Check != nil:
+			d.CheckID = row.Check.CheckID
+		case row.Node != nil:
+			d.Node = row.Node.Node
+		default:
+			return nil, true
+		}
+		s.changeCatalog(catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
+		return nil, true
+	}
+	return []state.OpResult{{Row: row}}, ok
+}
+
+// row returns the row that an operation is about, and its ModifyIndex or 0.
+func (s *State) row(r catalog.Registration) (row catalog.Row, index uint64) {
+	switch {
+	case r.Service != nil:
+		row.Service = s.services[refTo(r.Node.Node, r.Service.ID)]
+	case len(r.Checks) > 0:
+		row.Check = s.checks[refTo(r.Node.Node, r.Checks[0].CheckID)]
+	case r.Node.ID != "":
+		row.Node = s.nodeWithID(r.Node.ID)
+	default:
+		row.Node = s.nodes[fold(r.Node.Node)]
+	}
+	if row == (catalog.Row{}) {
+		return row, 0
+	}
+	return row, row.ModifyIndex()
+}
+
+// put stores a row whose indexes are those of the row before it, or 0. They move only
+// if something else has changed.
+func put[K comparable, V any](s *State, table map[K]*V, key K, row *V, create, modify *uint64) {
+	if old := table[key]; old == nil || !same(old, row) {
+		*create, *modify = cmp.Or(*create, s.index), s.index
+		table[key] = row
+	}
+}
+
+// same is reflect.DeepEqual, except that nil and empty are alike, as they are to a client.
+func same(a, b any) bool { return equal(reflect.ValueOf(a), reflect.ValueOf(b)) }
+
+func equal(a, b reflect.Value) bool {
+	all := func(n int, part func(reflect.Value, int) reflect.Value) bool {
+		for i := range n {
+			if !equal(part(a, i), part(b, i)) {
+				return false
+			}
+		}
+		return true
+	}
+	switch a.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		return a.Kind() == reflect.Pointer && a.Equal(b) || equal(a.Elem(), b.Elem())
+	case reflect.Struct:
+		return b.IsValid() && all(a.NumField(), reflect.Value.Field)
+	case reflect.Slice:
+		return a.Len() == b.Len() && all(a.Len(), reflect.Value.Index)
+	case reflect.Map:
+		return a.Len()+b.Len() == 0 || reflect.DeepEqual(a.Interface(), b.Interface())
+	}
+	return a.Equal(b)
+}
+
+func first[A, B any](a A, _ B) A { return a }
+
+func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
+
+// where returns the rows of a table that keep accepts, in the order of their keys.
+func where[K cmp.Ordered, V any](table map[K]V, keep func(K, V) bool) (rows []V) {
+	for _, key := range sortedKeys(table) {
+		if keep == nil || keep(key, table[key]) {
+			rows = append(rows, table[key])
+		}
+	}
+	return rows
+}
