@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"praetor/internal/spelling"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
 )
@@ -84,8 +85,7 @@ step lets it wait for that time. HOSTS is a name, names with commas between, or
 all, servers, agents, leader, follower (one), followers, it (who sprang a trap),
 dc1 (a datacenter). Of several datacenters, a step is about the first one, or
 about the one that it names at the end: "crash leader in dc2".
-The steps:
-
+"sim steps" shows all steps.
 `
 
 // Run runs the command that the arguments name.
@@ -112,10 +112,18 @@ func (c Command) Run(args []string) error {
 	case "bench":
 		return c.bench(args[1:])
 	case "help", "-h", "-help", "--help":
-		fmt.Fprint(c.Out, usage+scenario.Usage())
+		fmt.Fprint(c.Out, usage)
 		return nil
 	}
-	return fmt.Errorf("sim: there is no command %q; sim -h shows them", args[0])
+	return fmt.Errorf("sim: there is no command %q%s\n\"sim -h\" lists them", args[0], spelling.DidYouMean(args[0], commands(), nil))
+}
+
+// commands returns the names of the commands in the usage.
+func commands() (names []string) {
+	for _, about := range strings.Split(usage, "\n  sim ")[1:] {
+		names = append(names, strings.Fields(about)[0])
+	}
+	return names
 }
 
 // AsksForHelp reports whether the arguments of a command ask what it does.
@@ -138,7 +146,7 @@ func ParseOptions(fs *flag.FlagSet, args []string) error {
 func (c Command) help(command string) error {
 	_, about, ok := strings.Cut(usage, "\n  sim "+command)
 	if !ok {
-		about = usage + scenario.Usage()
+		about = usage
 	} else {
 		about, _, _ = strings.Cut(about, "\n  sim ")
 		about, _, _ = strings.Cut("sim "+command+about, "\n\n")

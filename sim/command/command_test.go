@@ -23,8 +23,8 @@ func TestTheCommandTeaches(t *testing.T) {
 	if err != nil || !strings.Contains(out, "sim run NAME|FILE|random[-AIM]") {
 		t.Errorf("%v:\n%s", err, out)
 	}
-	if !strings.HasSuffix(out, scenario.Usage()) {
-		t.Errorf("the steps are not explained:\n%s", out)
+	if out, err = run("steps"); err != nil || out != scenario.Usage() {
+		t.Errorf("the steps are not explained: %v\n%s", err, out)
 	}
 	out, err = run("list")
 	if n := strings.Count(out, "\n"); err != nil || n != len(scenario.Names()) {
@@ -35,7 +35,7 @@ func TestTheCommandTeaches(t *testing.T) {
 func TestEachCommandIsExplainedByItself(t *testing.T) {
 	for _, command := range []string{"list", "run", "search", "bugs", "shrink", "table", "bench"} {
 		out, err := run(command, "-h")
-		if err != nil || !strings.HasPrefix(out, "sim "+command) || strings.Count(out, "sim "+command) != 1 || strings.Contains(out, "The steps") {
+		if err != nil || !strings.HasPrefix(out, "sim "+command) || strings.Count(out, "sim "+command) != 1 || strings.Contains(out, "all steps") {
 			t.Errorf("%s -h: %v\n%s", command, err, out)
 		}
 	}
@@ -46,13 +46,16 @@ func TestEachCommandIsExplainedByItself(t *testing.T) {
 
 func TestAMistakeOnTheCommandLineIsNamed(t *testing.T) {
 	for args, want := range map[string]string{
-		"fly":                   `there is no command "fly"`,
-		"run":                   "which scenario?",
-		"run no-such-thing":     `no scenario is named "no-such-thing"`,
-		"run first-light -fast": "-fast",
-		"run -seed 1":           "which scenario?",
-		"run minority doubt":    "one scenario at a time",
-		"search raft -seeds 1":  `"raft" is no option`,
+		"fly":                              `there is no command "fly"`,
+		"serch":                            `did you mean "search"?`,
+		"run doubt -from 1s":               "add -svg FILE",
+		"run doubt -svg x -from 2s -to 1s": "must be later",
+		"run":                              "which scenario?",
+		"run no-such-thing":                `no scenario is named "no-such-thing"`,
+		"run first-light -fast":            "-fast",
+		"run -seed 1":                      "which scenario?",
+		"run minority doubt":               "one scenario at a time",
+		"search raft -seeds 1":             `"raft" is no option`,
 	} {
 		if _, err := run(strings.Fields(args)...); err == nil || errors.Is(err, ErrFailed) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", args, err, want)

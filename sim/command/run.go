@@ -52,7 +52,18 @@ func (c Command) runFlags(args []string) (name string, f runFlags, err error) {
 	if name == "" {
 		return "", f, errors.New("sim run: which scenario? sim list shows them")
 	}
-	return name, f, nil
+	return name, f, f.checkDrawing()
+}
+
+// checkDrawing refuses flags about the picture that would have no effect.
+func (f *runFlags) checkDrawing() error {
+	switch w := f.window; {
+	case !f.draws() && (w.From != 0 || w.To != 0 || f.details):
+		return errors.New("sim run: -from, -to and -details are about the picture: add -svg FILE or -html FILE")
+	case w.To != 0 && w.To <= w.From:
+		return fmt.Errorf("sim run: -to %v must be later than -from %v", w.To, w.From)
+	}
+	return nil
 }
 
 func (f *runFlags) draws() bool { return f.html != "" || f.svg != "" }
