@@ -35,7 +35,11 @@ const (
 func (c checker) checkScripts(ctx context.Context) error {
 	program := filepath.Join(c.tmp, "scripts.exe") // Windows needs the suffix, and others do not mind
 	if out, err := run(ctx, buildLimit, c.dir, "go", "test", "-c", "-vet=off", "-o", program, "./"+c.pkg); err != nil {
-		return c.verdict(err, "the code does not compile", out, "go vet ./"+c.pkg)
+		what := "the code does not compile"
+		if strings.Contains(out, "go: downloading") && strings.Contains(out, "[setup failed]") && !ownFrame.MatchString(out) {
+			what = "Go could not download a module that the tests need; your code was not tested"
+		}
+		return c.verdict(err, what, out, "go vet ./"+c.pkg)
 	}
 	try := func(what, pattern string, limit time.Duration) error {
 		out, err := run(ctx, limit, filepath.Join(c.dir, c.pkg), program, "-test.run", pattern, "-test.failfast")

@@ -115,6 +115,15 @@ func TestAMistakeIsShownOnceWithItsPlace(t *testing.T) {
 	}
 }
 
+func TestAMissingModuleIsNotBlamedOnTheReader(t *testing.T) {
+	t.Setenv("GOMODCACHE", t.TempDir())
+	t.Setenv("GOPROXY", "off")
+	c := checker{lab: labs[0], dir: root, tmp: t.TempDir()}
+	if got := failure(t, c); !strings.Contains(got, "could not download") {
+		t.Errorf("without the network:\n%s", got)
+	}
+}
+
 func TestTheReadersWorkIsKeptAndFoundFromWithin(t *testing.T) {
 	clone := t.TempDir()
 	if err := copyModule(root, clone); err != nil {
