@@ -24,7 +24,7 @@ const (
 	axisStart  = 18.0 // before the first event
 	axisFlight = 72.0 // for the time that a message takes
 	axisLeast  = 5.0  // between two events that are not at the same time
-	axisBreak  = 58.0 // for a break
+	axisBreak  = 64.0 // for a break
 )
 
 // newAxis returns the axis on which the times have a place. What takes three

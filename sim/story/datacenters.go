@@ -114,9 +114,9 @@ func (c *canvas) drawSites() {
 		c.put(`<g class="site"><rect x="4" y="%.1f" width="%.1f" height="%.1f" rx="8"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
 			top, c.wide-16, bottom-top, gutter, top+15, s.name)
 		for _, d := range s.dark {
-			x0, x1 := c.x(d.from), c.x(d.to)
-			c.put(`<g class="dark"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/><text x="%.1f" y="%.1f">%s is dark</text></g>`+"\n",
-				x0, top, x1-x0, bottom-top, x0+8, top+15, s.name)
+			x0, x1 := c.x(d.from), c.until(d.to)
+			c.put(`<g class="dark"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", x0, top, x1-x0, bottom-top)
+			c.captions = append(c.captions, caption{"dark", s.name + " is dark", x0, x1, top + 15})
 		}
 	}
 }

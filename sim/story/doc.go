@@ -36,6 +36,10 @@
 //	        \    /   \         x    the colour is the term
 //	n2 ------\--*-----[1]------     * votes, [1] appends the entry 1
 //
+// A strip along a line says that the host stands still, is suspected or is declared
+// dead. A row at the bottom says who holds a lock. No label covers another one: one
+// that finds no room is left out, and a page shows its event under the pointer.
+//
 // Time is drawn to scale where events are close to each other. Longer gaps are
 // cut out and marked. A picture has at most 600 events: those of a [Window] or
 // of an explanation, or else the elections, crashes, cuts and requests.

@@ -12,6 +12,7 @@ import (
 const (
 	figureWidth = 860.0 // of a column of text
 	leastScale  = 0.45  // below this the arrows are too close to tell apart
+	mostScale   = 2
 )
 
 // newFigure is newPicture at the width of a page. A picture that would have to shrink
@@ -22,31 +23,24 @@ func newFigure(r *Record, x *Explanation, w Window) *picture {
 	}
 	p := newPicture(r, x, w)
 	const room = figureWidth - gutter - axisStart - rightPad
-	if need := p.axis.width() - axisStart; need > room && room/need >= leastScale {
-		p.axis.scale(room / need)
+	if need := p.axis.width() - axisStart; need > 0 && room/need >= leastScale {
+		p.axis.scale(min(room/need, mostScale))
 		p.bars = nil
 		p.serve() // the rows of the bars depend on the axis
 	}
 	return p
 }
 
-// labelled returns a copy of the record with labels for the requests of agents. In a run
-// without servers, joins and connections of gossip get labels, too.
+// labelled returns the record with labels for the joins of gossip, if it has no servers.
 func (r *Record) labelled() *Record {
+	if slices.ContainsFunc(r.Events, func(e Event) bool { return e.State.Term > 0 }) {
+		return r
+	}
 	l := *r
 	l.Events = slices.Clone(r.Events)
-	servers := slices.ContainsFunc(r.Events, func(e Event) bool { return e.State.Term > 0 })
 	for i := range l.Events {
 		e := &l.Events[i]
-		request, asks := strings.CutPrefix(e.Text, "asks: ")
-		member, _, joined := strings.Cut(strings.TrimPrefix(e.Text, "swim: "), " joined at ")
-		switch {
-		case e.Kind == Send && asks:
-			e.About.Label = brieflyTo(request, 20)
-		case servers:
-		case e.Kind == Send && e.About.Topic == "exchange":
-			e.About.Label = "TCP"
-		case e.Kind == Say && joined:
+		if member, _, joined := strings.Cut(strings.TrimPrefix(e.Text, "swim: "), " joined at "); joined && e.Kind == Say {
 			e.About.Label = "knows " + member
 		}
 	}
@@ -80,5 +74,5 @@ func newsClass(sent *Event) string {
 
 // inside moves a label that begins at x to the left until it ends within the picture.
 func (c *canvas) inside(x float64, label string) float64 {
-	return max(0, min(x, c.wide-1.1*textWidth(label)-4))
+	return max(0, min(x, c.wide-textWidth(label)-6))
 }

@@ -6,12 +6,30 @@ import (
 )
 
 // textWidth estimates how wide a label is, in pixels.
-func textWidth(s string) float64 { return 5.6 * float64(len([]rune(s))) }
+func textWidth(s string) (wide float64) {
+	for _, r := range s {
+		switch {
+		case strings.ContainsRune(` .,:;'"-fijlrt`, r):
+			wide += 4.2
+		case strings.ContainsRune("mwMW…", r):
+			wide += 10.8
+		default:
+			wide += 7.4
+		}
+	}
+	return wide
+}
 
 // messageLabel returns what a message says in a word or two, or "" for those
 // that need no label.
 func messageLabel(e *Event) string {
 	a := &e.About
+	if a.Topic == "exchange" {
+		return "TCP"
+	}
+	if request, asks := strings.CutPrefix(e.Text, "asks: "); asks {
+		return brieflyTo(request, 20)
+	}
 	if a.Topic == "forward" && a.Label == "" {
 		word, _, _ := strings.Cut(e.Text, " ")
 		return strings.TrimSuffix(word, ":")
@@ -49,8 +67,11 @@ func span(first, last uint64) string {
 
 // barLabel returns what a client asked and was told.
 func barLabel(b bar) string {
-	ask, _, _ := strings.Cut(b.ask.Text, " via ")
-	ask = brieflyTo(ask, 24)
+	ask := b.ask.Text
+	if !strings.HasPrefix(ask, "get") { // what a read finds depends on who is asked
+		ask, _, _ = strings.Cut(ask, " via ")
+	}
+	ask = brieflyTo(ask, 36)
 	switch {
 	case b.answer == nil:
 		return ask + ": no answer"

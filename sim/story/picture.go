@@ -19,6 +19,8 @@ type picture struct {
 	bars     []bar
 	segments []segment
 	bands    []band
+	pauses   []spells // by host
+	locks    []spells
 	from, to time.Duration
 }
 
@@ -48,6 +50,7 @@ func newPicture(r *Record, x *Explanation, w Window) *picture {
 		r = r.between()
 	}
 	p := &picture{record: r, shown: make([]bool, len(r.Events)+1), arrivals: make([][]int, len(r.Events)+1)}
+	p.pauses = r.pauses()
 	list := r.stretches(x, w)
 	p.choose(list)
 	if x != nil {
@@ -58,6 +61,7 @@ func newPicture(r *Record, x *Explanation, w Window) *picture {
 	p.live()
 	p.serve()
 	p.divide()
+	p.locks = p.lockRows()
 	return p
 }
 
@@ -91,20 +95,44 @@ func (p *picture) follow() {
 		e := &p.record.Events[i]
 		switch e.Kind {
 		case Receive, Drop, Stall:
-			if p.shown[e.ID] || p.shown[e.Cause] && !e.gossip() {
-				p.shown[e.ID], p.shown[e.Cause] = true, true
-				p.arrivals[e.Cause] = append(p.arrivals[e.Cause], e.ID)
-			}
+			p.followMessage(e)
 		case Answer:
 			if a := e.About.Asked; a > 0 && (p.shown[e.ID] || p.shown[a]) {
 				p.shown[e.ID], p.shown[a] = true, true
 			}
 		case Step:
-			if p.shown[e.ID] && e.actsOnServers() {
+			if p.shown[e.ID] && e.actsOnServers() && !p.record.asks(e) {
 				p.steps = append(p.steps, e)
 			}
 		}
 	}
+}
+
+// followMessage adds the end of a message. An end outside of the picture's time widens
+// the axis only if it is an arrival, and not one of gossip.
+func (p *picture) followMessage(e *Event) {
+	switch {
+	case p.shown[e.ID]:
+		p.shown[e.Cause] = true
+	case !p.shown[e.Cause]:
+		return
+	case p.waits(e), e.Kind == Drop && len(p.arrivals[e.Cause]) == 0:
+	case e.gossip(), e.Kind == Drop:
+		return
+	default:
+		p.shown[e.ID] = true
+	}
+	p.arrivals[e.Cause] = append(p.arrivals[e.Cause], e.ID)
+}
+
+// waits reports whether a packet was received late because its receiver stood still.
+func (p *picture) waits(e *Event) bool {
+	return e.Kind == Receive && e.About.Topic == "gossip" && p.pauses[e.Host].at(p.record.Event(e.Cause).At).label != ""
+}
+
+// asks reports whether a step is a request, which has a bar of its own.
+func (r *Record) asks(step *Event) bool {
+	return step.ID < len(r.Events) && r.Event(step.ID+1).Kind == Ask && r.Event(step.ID+1).Cause == step.ID
 }
 
 // talks reports whether the picture has requests, or messages other than gossip.
@@ -125,7 +153,7 @@ func (p *picture) place() {
 	p.gossips = !p.talks() // beside anything else gossip is too much to have a place
 	for i := range p.record.Events {
 		e := &p.record.Events[i]
-		if !p.shown[e.ID] || e.gossip() && !p.gossips {
+		if !p.shown[e.ID] || p.hidden(e) {
 			continue
 		}
 		times = append(times, e.At)
@@ -207,12 +235,22 @@ const maxRows = 4
 
 // barEnds returns where a bar begins and ends, with its label.
 func (p *picture) barEnds(b bar) (from, to float64) {
-	from = p.axis.x(b.ask.At)
 	to = p.axis.width()
 	if b.answer != nil {
 		to = p.axis.x(b.answer.At)
 	}
-	return from, max(to, from+textWidth(barLabel(b))+10)
+	label := p.barText(b)
+	return min(p.axis.x(b.ask.At), label), max(to, label+textWidth(barLabel(b)))
+}
+
+// barText returns where the label of a bar begins: in the bar, or before it if the
+// picture ends too soon.
+func (p *picture) barText(b bar) float64 {
+	from, wide := p.axis.x(b.ask.At), textWidth(barLabel(b))
+	if from+wide+12 > p.axis.width()+rightPad {
+		return max(-gutter, from-wide-5)
+	}
+	return from + 7
 }
 
 // divide finds the bands of the cuts.

@@ -76,6 +76,7 @@ export const statesAfter = events => Object.assign({}, ...events.map(e => e.stat
  * @param {State | undefined} state @param {string} [news] the last thing that it concluded from gossip */
 function describe(state, news = '') {
   if (!state?.Up) return ['down', '']
+  if (news === 'pauses') return ['stands still', '']
   if (!state.Term) return ['runs', news]
   return [`${['follower', 'candidate', 'leader'][state.Role]}, term ${state.Term}`, `log ${state.Last}, committed ${state.Commit}`]
 }

@@ -4,23 +4,31 @@ import (
 	"bytes"
 	"encoding/xml"
 	"io"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"praetor/sim"
+	"praetor/sim/scenario"
 	"praetor/sim/story"
+	"praetor/sim/world"
 )
 
 // recorded plays a scenario and returns all that happened in it.
 func recorded(t *testing.T, name string) *story.Record {
 	t.Helper()
-	s, err := sim.Load(name)
+	return played(t, name, false)
+}
+
+func played(t *testing.T, name string, details bool) *story.Record {
+	t.Helper()
+	s, err := scenario.Load(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := s.Play(sim.Options{Seed: 1, Record: true})
+	r, err := world.Play(s, world.Options{Seed: 1, Record: true, Details: details})
 	if err != nil || r.Failure != nil {
 		t.Fatal(err, r.Failure)
 	}
@@ -126,6 +134,35 @@ func TestWhatHappensInAPictureIsDrawn(t *testing.T) {
 		if !bytes.Contains(b, []byte(class)) {
 			t.Errorf("there is no %q", class)
 		}
+	}
+}
+
+// TestWhatLastsIsDrawn: pauses, beliefs and locks have their strips, in the order of time.
+func TestWhatLastsIsDrawn(t *testing.T) {
+	captions := regexp.MustCompile(`<g class="caption"><text[^>]*>([^<]+)`)
+	for name, want := range map[string]string{
+		"doubt":              "stands still, suspected",
+		"first-light":        "suspected, declared dead",
+		"lock-changes-hands": "s1 holds job, lock-delay of job, s2 holds job, s3 holds job",
+	} {
+		var got []string
+		for _, m := range captions.FindAllSubmatch(story.SVG(played(t, name, true), nil, story.Window{}), -1) {
+			got = append(got, string(m[1]))
+		}
+		if got := strings.Join(slices.Compact(got), ", "); got != want {
+			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+}
+
+// TestAPictureEndsInAgreement: a server that comes back is seen to catch up.
+func TestAPictureEndsInAgreement(t *testing.T) {
+	last := map[string]story.State{}
+	for _, e := range story.NewView(recorded(t, "first-light"), nil, story.Window{}).Events {
+		maps.Copy(last, e.States)
+	}
+	if last["n1"].Commit == 0 || last["n1"].Commit != last["n3"].Commit {
+		t.Errorf("the picture ends with %v", last)
 	}
 }
 

@@ -18,9 +18,9 @@ var pictureStyle string
 const (
 	gutter   = 58.0 // left of the axis, for the names
 	rightPad = 60.0
-	stepRow  = 15.0
-	barRow   = 19.0
-	boxWide  = 8.0 // of a box around a number, besides the number
+	stepRow  = 16.0
+	barRow   = 21.0
+	boxWide  = 7.0 // of a box around a number, besides the number
 )
 
 // canvas draws a picture as SVG. Everything that stands for an event is in a
@@ -30,14 +30,15 @@ type canvas struct {
 	*picture
 	laneY    []float64
 	barTop   float64
+	lockTop  float64
 	axisY    float64
 	wide     float64
 	stepRows int
-	stepAt   []int       // the row of each step, or -1 if there is no room
-	above    [][]float64 // by lane: how far the labels in each row above it reach
-	below    [][]float64 // by lane: the same for the boxes below it
+	stepAt   []int // the row of each step, or -1 if there is no room
 	places   []site
-	labels   []point // where those of messages stand, each in three places
+	sheet    sheet
+	arrows   []arrow   // whose labels are still to be written
+	captions []caption // the same
 }
 
 type point struct{ x, y float64 }
@@ -55,26 +56,29 @@ func newCanvas(p *picture) *canvas {
 	c := &canvas{picture: p}
 	c.wide = gutter + p.axis.width() + rightPad
 	c.layoutSteps()
-	apart := min(112, max(52, 440/float64(max(len(p.lanes), 1))))
+	apart := min(112, max(56, 480/float64(max(len(p.lanes), 1))))
 	y := 26 + float64(c.stepRows)*stepRow + 34
 	c.places = p.sites()
 	if len(c.places) > 0 {
-		apart = 34
+		apart = 36
 	}
 	for lane := range p.lanes {
 		if slices.ContainsFunc(c.places, func(s site) bool { return s.first == lane && lane > 0 }) {
 			y += 24
 		}
 		c.laneY = append(c.laneY, y)
-		c.above, c.below = append(c.above, make([]float64, 2)), append(c.below, make([]float64, 2))
 		y += apart
 	}
-	c.barTop = y - apart + 46
+	c.barTop = y - apart + 50
+	if slices.ContainsFunc(p.record.Events, func(e Event) bool { return e.Kind == Broken && p.shown[e.ID] }) {
+		c.barTop += barRow // for the name of the rule
+	}
 	rows := 0
 	for _, b := range p.bars {
 		rows = max(rows, b.row+1)
 	}
-	c.axisY = c.barTop + float64(rows)*barRow + 22
+	c.lockTop = c.barTop + float64(rows)*barRow + 4
+	c.axisY = c.lockTop + float64(len(p.locks))*barRow + 14
 	return c
 }
 
@@ -82,7 +86,7 @@ func newCanvas(p *picture) *canvas {
 func (c *canvas) layoutSteps() {
 	var ends [3]float64
 	for _, e := range c.steps {
-		x := c.x(e.At)
+		x := c.inside(c.x(e.At)+4, stepLabel(e))
 		row := slices.IndexFunc(ends[:], func(end float64) bool { return end <= x })
 		c.stepAt = append(c.stepAt, row)
 		if row >= 0 {
@@ -96,11 +100,20 @@ func stepLabel(e *Event) string { return brieflyTo(strings.Join(e.words(), " "),
 
 func (c *canvas) x(t time.Duration) float64 { return gutter + c.axis.x(t) }
 
+// until returns where something ends. What lasts to the end goes a little beyond it.
+func (c *canvas) until(t time.Duration) float64 {
+	if t >= c.to {
+		return c.wide - rightPad + 20
+	}
+	return c.x(t)
+}
+
 func (c *canvas) put(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 
 // draw writes the picture.
 func (c *canvas) draw(alone bool) []byte {
-	high := c.axisY + 34
+	high := c.axisY + 40
+	c.sheet = newSheet(c.wide, high)
 	class := "story"
 	if c.gossips {
 		class += " gossips"
@@ -114,10 +127,14 @@ func (c *canvas) draw(alone bool) []byte {
 	c.drawBands()
 	c.drawAxis()
 	c.drawSteps()
+	c.drawConditions()
+	c.drawLocks()
 	c.drawLives()
+	c.drawBars()
 	c.drawMessages()
 	c.drawHostEvents()
-	c.drawBars()
+	c.drawCaptions()
+	c.labelArrows()
 	c.put("</svg>\n")
 	return c.Bytes()
 }
@@ -138,14 +155,14 @@ func (c *canvas) title(e *Event) string {
 // drawBands shades where neighbours are cut off from each other.
 func (c *canvas) drawBands() {
 	for _, b := range c.bands {
-		x0, x1 := c.x(b.from), c.x(b.to)
-		y0, y1 := c.laneY[b.lane]+18, c.laneY[b.lane+1]-26
+		x0, x1 := c.x(b.from), c.until(b.to)
+		y0, y1 := c.laneY[b.lane]+20, c.laneY[b.lane+1]-20
 		class, label := "cut", "cut"
 		if b.one {
 			class, label = "cut one", "one way"
 		}
-		c.put(`<g class="%s"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, class, x0, y0, x1-x0, y1-y0)
-		c.put(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", x0+5, y1-4, label)
+		c.put(`<g class="%s"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", class, x0, y0, x1-x0, y1-y0)
+		c.captions = append(c.captions, caption{"caption", label, x0, x1, (y0+y1)/2 + 4})
 	}
 }
 
@@ -155,7 +172,10 @@ func (c *canvas) drawAxis() {
 		x, top := gutter+b.x, c.laneY[0]-30
 		c.put(`<g class="break"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, x-12, top, 24.0, c.axisY-top-8)
 		c.put(`<path d="M%.1f %.1fl4 -5l4 10l4 -10l4 5"/>`, x-8, c.axisY)
-		c.put(`<text x="%.1f" y="%.1f" text-anchor="middle">%s</text></g>`+"\n", x, c.axisY+26, roundly(b.to-b.from))
+		label := roundly(b.to - b.from)
+		x -= textWidth(label) / 2
+		c.write(label, level(x, c.axisY+32), level(x, c.axisY-9))
+		c.put("</g>\n")
 	}
 	x := gutter + axisStart
 	for _, b := range c.axis.breaks {
@@ -173,11 +193,11 @@ func (c *canvas) drawTicks() {
 	for i, t := range c.axis.times {
 		x := gutter + c.axis.xs[i]
 		begins := i == 0 || slices.ContainsFunc(c.axis.breaks, func(b gap) bool { return b.to == t })
-		if x-last < 54 || !begins && x-last < 110 {
+		if x-last < textWidth(seconds(t))+10 || !begins && x-last < 110 {
 			continue
 		}
 		last = x
-		c.put(`<path class="tick" d="M%.1f %.1fv4"/><text class="tick" x="%.1f" y="%.1f">%s</text>`+"\n", x, c.axisY, x, c.axisY+14, seconds(t))
+		c.put(`<path class="tick" d="M%.1f %.1fv4"/><text class="tick" x="%.1f" y="%.1f">%s</text>`+"\n", x, c.axisY, c.inside(x-4, seconds(t)), c.axisY+17, seconds(t))
 	}
 }
 
@@ -201,7 +221,7 @@ func roundly(d time.Duration) string {
 
 // drawSteps writes what the scenario does above the lanes.
 func (c *canvas) drawSteps() {
-	end := c.barTop - 30
+	end := c.barTop - 34
 	for i, e := range c.steps {
 		x := c.x(e.At)
 		c.group(e, "step")
@@ -218,16 +238,14 @@ func (c *canvas) drawSteps() {
 func (c *canvas) drawLives() {
 	for lane, h := range c.lanes {
 		y := c.laneY[lane]
-		c.put(`<path class="down" d="M%.1f %.1fH%.1f"/>`, gutter, y, c.wide-rightPad+20)
+		c.put(`<path class="down" d="M%.1f %.1fH%.1f"/>`, gutter, y, c.until(c.to))
+		c.sheet.line(point{gutter, y}, point{c.wide, y})
+		c.sheet.take(level(0, y+5), gutter-14)
 		c.put(`<text class="name" x="%.1f" y="%.1f">%s</text>`+"\n", gutter-14, y+5, html.EscapeString(c.laneName(h)))
 	}
 	for _, s := range c.segments {
-		end := c.x(s.to)
-		if s.to >= c.to {
-			end = c.wide - rightPad + 20
-		}
 		c.put(`<path class="life %s %s" d="M%.1f %.1fH%.1f"><title>%s in term %d</title></path>`+"\n",
-			s.state.Role, termClass(s.state.Term), c.x(s.from), c.laneY[s.lane], end, s.state.Role, s.state.Term)
+			s.state.Role, termClass(s.state.Term), c.x(s.from), c.laneY[s.lane], c.until(s.to), s.state.Role, s.state.Term)
 	}
 }
 

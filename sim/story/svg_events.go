@@ -39,32 +39,42 @@ func (c *canvas) drawMessage(s, e *Event, again bool) {
 	if s.About.Topic != "raft" && s.About.Topic != "heartbeat" {
 		class = strings.Replace(class, termClass(s.About.Term), "tx", 1)
 	}
-	c.put(`<g class="ev %s" data-id="%d" data-from="%d"><title>%s</title>`, class, e.ID, s.ID, html.EscapeString(c.messageTitle(s, e, again)))
+	a := arrow{from: from, to: to, sent: s, group: fmt.Sprintf(`<g class="ev %s" data-id="%d" data-from="%d">`, class, e.ID, s.ID)}
+	c.put(`%s<title>%s</title>`, a.group, html.EscapeString(c.messageTitle(s, e, again)))
+	slow := e.Kind == Receive && c.axis.broken(s.At, e.At) && !c.waits(e)
 	switch e.Kind {
 	case Receive:
-		if c.axis.broken(s.At, e.At) { // it took long: show how it left and how it came
+		if slow { // show how it left and how it came
 			c.put(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, from.x+stub, from.y+stub*sign(to.y-from.y))
-			from = point{to.x - stub, to.y - stub*sign(to.y-from.y)}
+			a.from = point{to.x - stub, to.y - stub*sign(to.y-from.y)}
 		}
-		c.put(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, to.x, to.y)
-		c.arrowhead(from, to)
+		c.arrowhead(a.from, to)
 	case Drop:
-		end := between(from, to, 0.7)
-		if c.axis.broken(s.At, e.At) {
-			end = point{from.x + stub, from.y + stub*sign(to.y-from.y)}
-		}
-		c.put(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, end.x, end.y)
-		c.put(`<path class="lost" d="M%.1f %.1fl8 8m0 -8l-8 8"/>`, end.x-4, end.y-4)
+		a.to = between(from, to, 0.7)
+		c.put(`<path class="lost" d="M%.1f %.1fl8 8m0 -8l-8 8"/>`, a.to.x-4, a.to.y-4)
 	case Stall:
-		end := between(from, to, 0.5)
-		c.put(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, end.x, end.y)
-		c.put(`<path class="lost" d="M%.1f %.1fh12"/>`, end.x-6, end.y)
+		a.to = between(from, to, 0.5)
+		c.put(`<path class="lost" d="M%.1f %.1fh12"/>`, a.to.x-6, a.to.y)
 	}
-	if label := messageLabel(s); label != "" && !again && e.Kind != Stall && !c.axis.broken(s.At, e.At) {
-		c.messageText(from, to, label)
+	c.put(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/></g>`+"\n", a.from.x, a.from.y, a.to.x, a.to.y)
+	if !c.hidden(s) {
+		c.sheet.line(a.from, a.to)
+		c.sheet.take(level(a.to.x-4, a.to.y+4), 8)
 	}
-	c.put("</g>\n")
+	if !again && !slow {
+		c.arrows = append(c.arrows, a)
+	}
 }
+
+// arrow is a message as it was drawn.
+type arrow struct {
+	from, to point
+	sent     *Event
+	group    string // the tag that opens its group
+}
+
+// hidden reports whether a message is seen only by a reader who asks for gossip.
+func (p *picture) hidden(e *Event) bool { return e.gossip() && !p.gossips }
 
 // stub is how much is shown, in each direction, of the two ends of an arrow
 // across a break.
@@ -80,7 +90,8 @@ func (c *canvas) ends(s, e *Event) (from, to point) {
 	}
 	from = point{c.x(s.At), c.laneY[c.laneOf[s.Host]] + 4*down}
 	to = point{c.x(e.At), c.laneY[c.laneOf[s.Peer]] - 5*down}
-	if e.Kind != Receive && to.x-from.x < axisFlight/2 {
+	lost := e.Kind != Receive
+	if lost && (to.x-from.x < axisFlight/2 || c.axis.broken(s.At, e.At) || !c.shown[e.ID]) || c.waits(e) {
 		to.x = from.x + axisFlight/2
 	}
 	return from, to
@@ -112,51 +123,75 @@ func (c *canvas) arrowhead(from, to point) {
 	c.put(`<path class="head" d="M%.1f %.1fL%.1f %.1fL%.1f %.1fz"/>`, to.x, to.y, l.x, l.y, r.x, r.y)
 }
 
-// messageText writes along an arrow, where no other label is near; if there is
-// no such place it does not.
-func (c *canvas) messageText(from, to point, label string) {
-	angle := math.Atan2(to.y-from.y, to.x-from.x)
-	half := textWidth(label) / 2.3
-	if math.Hypot(to.x-from.x, to.y-from.y) < 2*half {
-		return
-	}
-	for _, part := range []float64{0.4, 0.5, 0.3, 0.62, 0.22, 0.74} {
-		at := between(from, to, part)
-		places := [3]point{at}
-		for i := range 2 {
-			d := half * float64(2*i-1)
-			places[i+1] = point{at.x + d*math.Cos(angle), at.y + d*math.Sin(angle)}
+// labelArrows writes the labels of the messages, on top of all arrows. Where there is
+// not room for all, those come first that tell most.
+func (c *canvas) labelArrows() {
+	rank := func(a arrow) int {
+		switch word, _, _ := strings.Cut(messageLabel(a.sent), " "); {
+		case c.hidden(a.sent):
+			return 2
+		case word == "match", word == "commit":
+			return 1
 		}
-		if !c.free(places) {
+		return 0
+	}
+	slices.SortStableFunc(c.arrows, func(a, b arrow) int { return rank(a) - rank(b) })
+	for _, a := range c.arrows {
+		label := messageLabel(a.sent)
+		if label == "" {
 			continue
 		}
-		c.labels = append(c.labels, places[:]...)
-		c.put(`<text transform="translate(%.1f %.1f)rotate(%.1f)" y="-3">%s</text>`, at.x, at.y, angle*180/math.Pi, html.EscapeString(label))
-		return
+		wide := textWidth(label)
+		if at, found := c.sheet.choose(a.spots(wide), wide, mostHidden); found {
+			c.put(`%s<text transform="translate(%.1f %.1f)rotate(%.1f)">%s</text></g>`+"\n", a.group, at.x, at.y, at.angle*180/math.Pi, html.EscapeString(label))
+		}
 	}
 }
 
-// free reports whether no label of a message is near these places.
-func (c *canvas) free(places [3]point) bool {
-	return !slices.ContainsFunc(c.labels, func(o point) bool {
-		return slices.ContainsFunc(places[:], func(p point) bool { return math.Hypot(p.x-o.x, p.y-o.y) < 12 })
-	})
+// mostHidden is how many squares of other lines the label of a message may hide: those
+// of about three that cross it. With more, nobody could tell to which it belongs.
+const mostHidden = 26
+
+// spots returns the places along an arrow for a label: from the middle outwards, first
+// above the arrow and then below it.
+func (a arrow) spots(wide float64) (list []spot) {
+	long := math.Hypot(a.to.x-a.from.x, a.to.y-a.from.y)
+	if long < 0.8*wide {
+		return nil
+	}
+	angle := math.Atan2(a.to.y-a.from.y, a.to.x-a.from.x)
+	sin, cos := math.Sincos(angle)
+	for _, up := range []float64{5, -textHigh - 1} {
+		for _, part := range []float64{0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9, 0, 1} {
+			along := (long - wide) * part
+			list = append(list, spot{point{a.from.x + along*cos + up*sin, a.from.y + along*sin - up*cos}, angle})
+		}
+	}
+	return list
 }
 
-// drawHostEvents draws the events of the hosts.
+// drawHostEvents draws the events of the hosts. Boxes come before the other labels,
+// because they have the least choice of a place.
 func (c *canvas) drawHostEvents() {
+	var boxes, moments []*Event
 	for id, shown := range c.shown {
 		if !shown {
 			continue
 		}
-		e := c.record.Event(id)
-		if e.Kind == Broken {
+		switch e := c.record.Event(id); {
+		case e.Kind == Broken:
 			c.drawBroken(e)
-			continue
+		case e.Host == World || c.laneOf[e.Host] < 0:
+		case e.Kind == Append, e.Kind == Commit:
+			boxes = append(boxes, e)
+		default:
+			moments = append(moments, e)
 		}
-		if e.Host == World || c.laneOf[e.Host] < 0 {
-			continue
-		}
+	}
+	for _, e := range boxes {
+		c.drawBox(e, c.laneOf[e.Host])
+	}
+	for _, e := range moments {
 		c.drawMoment(e, c.laneOf[e.Host])
 	}
 }
@@ -165,9 +200,6 @@ func (c *canvas) drawMoment(e *Event, lane int) {
 	x, y := c.x(e.At), c.laneY[lane]
 	class := e.Kind.String() + " " + termClass(e.State.Term)
 	switch e.Kind {
-	case Append, Commit:
-		c.drawBox(e, lane, class)
-		return
 	case Sync:
 		c.group(e, class)
 		c.put(`<path d="M%.1f %.1fl3 5h-6z"/></g>`+"\n", x, y+5)
@@ -190,52 +222,49 @@ func (c *canvas) drawMoment(e *Event, lane int) {
 		c.put(`<circle class="dot" cx="%.1f" cy="%.1f" r="4"/>`, x, y)
 	}
 	if label := eventLabel(c.record, e); label != "" {
-		if row := c.room(c.above[lane], x-2, textWidth(label)); row >= 0 {
-			c.put(`<text x="%.1f" y="%.1f">%s</text>`, c.inside(x-2, label), y-11-float64(row)*12, html.EscapeString(label))
+		left, right := x-textWidth(label)-2, c.inside(x+2, label)
+		near := []spot{level(right, y-11), level(left, y-11), level(right, y+20), level(left, y+20)}
+		if e.Kind == Lead { // it may stand further along the thick line, clear of the first messages
+			near = append(near, level(x+34, y+24))
+		}
+		if !c.write(label, near...) {
+			c.write(label, level(right, y-27), level(left, y-27))
 		}
 	}
 	c.put("</g>\n")
 }
 
-// room takes the first row that has room for something at x, or returns -1.
-func (c *canvas) room(rows []float64, x, wide float64) int {
-	row := slices.IndexFunc(rows, func(end float64) bool { return end <= x })
-	if row >= 0 {
-		rows[row] = x + wide + 4
-	}
-	return row
-}
-
 // drawBox draws the indexes that were appended or committed, in a box below the
 // line: hollow for what is appended, full for what is committed.
-func (c *canvas) drawBox(e *Event, lane int, class string) {
+func (c *canvas) drawBox(e *Event, lane int) {
 	label := span(e.About.First, e.About.Last)
 	wide := textWidth(label) + boxWide
-	x := c.x(e.At) - 2
-	row := c.room(c.below[lane], x, wide)
-	if row < 0 {
-		return
+	x, y := c.x(e.At)-2, c.laneY[lane]+24
+	for _, spots := range [][]spot{{level(x, y)}, {level(x, y+17)}, {level(x+10, y), level(x+10, y+17)}} {
+		if at, found := c.sheet.choose(spots, wide, math.MaxInt); found {
+			c.group(e, "box "+e.Kind.String()+" "+termClass(e.State.Term))
+			c.put(`<rect x="%.1f" y="%.1f" width="%.1f" height="15" rx="2"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
+				at.x, at.y-12, wide, at.x+wide/2, at.y, label)
+			return
+		}
 	}
-	y := c.laneY[lane] + 12 + float64(row)*15
-	c.group(e, "box "+class)
-	c.put(`<rect x="%.1f" y="%.1f" width="%.1f" height="13" rx="2"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
-		x, y, wide, x+wide/2, y+10, label)
 }
 
 // drawBroken draws the line at which a rule breaks.
 func (c *canvas) drawBroken(e *Event) {
-	x := c.x(e.At)
+	x, label := c.x(e.At)+4, "broken: "+e.Text
+	top, bottom := point{x, c.laneY[0] - 44}, point{x, c.barTop - 24}
+	c.sheet.line(top, bottom)
 	c.group(e, "broken")
 	c.put(`<path d="M%.1f %.1fV%.1f"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
-		x+4, c.laneY[0]-44, c.barTop-22, x+2, c.barTop-10, html.EscapeString(e.Text+" is broken"))
+		x, top.y, bottom.y, max(x, 1.1*textWidth(label)), c.barTop-9, html.EscapeString(label))
 }
 
 // drawBars draws the clients' requests, with a thread to the server that each
-// went to.
+// went to. The lowest row comes first, so that its threads pass behind the others.
 func (c *canvas) drawBars() {
-	for _, b := range c.bars {
-		from, _ := c.barEnds(b)
-		from += gutter
+	for _, b := range slices.SortedStableFunc(slices.Values(c.bars), func(a, b bar) int { return b.row - a.row }) {
+		from := c.x(b.ask.At)
 		to, class := c.wide-rightPad, "bar open"
 		id := b.ask.ID
 		if b.answer != nil {
@@ -250,8 +279,8 @@ func (c *canvas) drawBars() {
 		if b.answer != nil {
 			c.put(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, to, c.laneY[c.laneOf[b.ask.Host]]+8, y)
 		}
-		c.put(`<rect x="%.1f" y="%.1f" width="%.1f" height="14" rx="3"/>`, from, y, max(to-from, 4))
-		c.put(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", c.inside(from+5, barLabel(b)), y+11, html.EscapeString(barLabel(b)))
+		c.put(`<rect x="%.1f" y="%.1f" width="%.1f" height="17" rx="3"/>`, from, y, max(to-from, 4))
+		c.put(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", gutter+c.barText(b), y+13, html.EscapeString(barLabel(b)))
 	}
 }
 

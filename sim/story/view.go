@@ -74,7 +74,7 @@ func (p *picture) quiet(e *Event) bool {
 	case Step:
 		return !e.actsOnServers()
 	}
-	return e.gossip() && !p.gossips || e.About.Topic == "heartbeat"
+	return p.hidden(e) || e.About.Topic == "heartbeat"
 }
 
 // String tells a state in a few words.

@@ -54,6 +54,9 @@ func (r *Record) stretches(x *Explanation, w Window) []stretch {
 		}
 	} else {
 		elects := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Kind == Stand })
+		for _, at := range r.caughtUp() {
+			all = append(all, moment{at, 8})
+		}
 		for i := range r.Events {
 			if n := max(r.interest(&r.Events[i]), r.interestInDetail(&r.Events[i], elects)); n > 0 {
 				all = append(all, moment{r.Events[i].At, n})
@@ -71,6 +74,20 @@ func (r *Record) stretches(x *Explanation, w Window) []stretch {
 		list = more
 	}
 	return list
+}
+
+// caughtUp returns when servers that were started again first learnt what is committed.
+func (r *Record) caughtUp() (times []time.Duration) {
+	behind := make([]bool, len(r.Hosts))
+	for i := range r.Events {
+		switch e := &r.Events[i]; {
+		case e.Kind == Crash, e.Kind == Stop:
+			behind[e.Host] = true
+		case e.Kind == Commit && behind[e.Host]:
+			behind[e.Host], times = false, append(times, e.At)
+		}
+	}
+	return times
 }
 
 // interest says how much a reader of a run without a failure wants to see an

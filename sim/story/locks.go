@@ -1,0 +1,121 @@
+package story
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file draws who holds a lock. A record does not have the state of the servers, so
+// that is concluded from the answers to clients and from the leader's lines in the
+// trace. It takes the options of a session, so only those of the step "session" count.
+
+// session is what the step that made a session says.
+type session struct {
+	node  string // whose failure ends it; "" for none
+	delay time.Duration
+}
+
+// lock is the history of a key's lock.
+type lock struct {
+	holder string
+	spells spells
+}
+
+// locks follows the locks of a run.
+type locks struct {
+	sessions map[string]session
+	keys     map[string]*lock
+}
+
+// mostLocks is how many locks a picture shows.
+const mostLocks = 3
+
+// lockRows returns the history of each lock that is held during the picture's time.
+func (p *picture) lockRows() (rows []spells) {
+	l := locks{map[string]session{}, map[string]*lock{}}
+	for i := range p.record.Events {
+		l.note(&p.record.Events[i])
+	}
+	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
+		if row := p.within(l.keys[key].spells); len(row) > 0 && len(rows) < mostLocks {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+func (l *locks) note(e *Event) {
+	switch {
+	case e.Kind == Step:
+		if words := e.words(); len(words) > 1 && words[0] == "session" {
+			l.sessions[words[1]] = newSession(words[2:])
+		}
+	case e.Kind == Answer && !e.About.Failed:
+		l.granted(e.At, strings.Fields(e.Text))
+	case e.Kind == Say && e.About.Label != "":
+		l.end(e.At, func(id string) bool {
+			return e.About.Label == "session "+id+" ends" || e.About.Label == l.sessions[id].node+" is critical"
+		})
+	}
+}
+
+func newSession(words []string) (s session) {
+	options := map[string]string{}
+	for _, w := range words {
+		name, value, _ := strings.Cut(w, "=")
+		options[name] = value
+	}
+	s.delay, _ = time.ParseDuration(options["delay"]) // 0 if there is none
+	if checks := options["checks"]; checks == "" || strings.Contains(checks, "serfHealth") {
+		s.node = cmp.Or(options["on"], "n1")
+	}
+	return s
+}
+
+// granted notes a request that succeeded, such as "acquire job for ann via n1".
+func (l *locks) granted(at time.Duration, words []string) {
+	if len(words) < 4 {
+		return
+	}
+	verb, name, id := words[0], words[1], words[3]
+	_, known := l.sessions[id]
+	switch k := l.keys[name]; {
+	case verb == "acquire" && known:
+		k = cmp.Or(k, &lock{})
+		l.keys[name], k.holder = k, id
+		k.spells.begin(at, "held", id+" holds "+name)
+	case k != nil && (verb == "acquire" || verb == "release" || verb == "delete"):
+		k.holder = ""
+		k.spells.end(at)
+	case verb == "destroy":
+		l.end(at, func(id string) bool { return id == name })
+	}
+}
+
+// end frees the locks of the sessions that have ended, after their lock-delay.
+func (l *locks) end(at time.Duration, ended func(id string) bool) {
+	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
+		k := l.keys[key]
+		if k.holder == "" || !ended(k.holder) {
+			continue
+		}
+		delay := l.sessions[k.holder].delay
+		if delay > 0 {
+			k.spells.begin(at, "delayed", "lock-delay of "+key)
+		}
+		k.spells.end(at + delay)
+		k.holder = ""
+	}
+}
+
+// drawLocks draws a row for each lock below the requests. It is empty while the lock is free.
+func (c *canvas) drawLocks() {
+	for i, row := range c.locks {
+		top := c.lockTop + float64(i)*barRow
+		c.put(`<text class="name" x="%.1f" y="%.1f">lock</text>`, gutter-14, top+13)
+		c.drawSpells(row, top)
+	}
+}

@@ -1,0 +1,22 @@
+package story
+
+import (
+	"math"
+	"testing"
+)
+
+func TestALabelAvoidsLinesAndNeverCoversALabel(t *testing.T) {
+	s := newSheet(200, 100)
+	s.line(point{0, 15}, point{200, 15})
+	onTheLine, beside, outside := level(10, 20), level(10, 50), level(180, 80)
+	spots := []spot{outside, onTheLine, beside}
+	for _, want := range []spot{beside, onTheLine} {
+		if got, found := s.choose(spots, 40, math.MaxInt); !found || got != want {
+			t.Errorf("got %v (%v), want %v", got, found, want)
+		}
+	}
+	across := spot{point{30, 30}, math.Pi / 2}
+	if got, found := s.choose(append(spots, across), 40, math.MaxInt); found {
+		t.Errorf("a third label stands at %v", got)
+	}
+}
