@@ -3,7 +3,6 @@ package docs
 import (
 	"bytes"
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"os"
@@ -11,15 +10,15 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"testing"
+
+	"praetor/internal/script"
 )
 
 var (
 	figureLine    = regexp.MustCompile(`^!\[[^\]]+\]\((figures/[a-z0-9-]+\.svg)\)$`)
 	figureCommand = regexp.MustCompile(`^<!-- (?:go run \./cmd/sim|PRAETOR_PLANTED=([a-z0-9-]+) ./planted) run (.+) -svg docs/(figures/[a-z0-9-]+\.svg) -->$`)
 )
-
-// widestFigure is the width in pixels above which a page shrinks a figure and its words.
-const widestFigure = 900
 
 // A figure is a picture on a page, and what draws it:
 //
@@ -64,6 +63,39 @@ func figures(p *page) (fs []figure, problems []string) {
 	return fs, problems
 }
 
+// TestFigures draws the figures without the commands of their pages. With -rewrite it
+// is the short way to refresh them all.
+func TestFigures(t *testing.T) {
+	bin, err := programs()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &checker{t: t, root: root, rewrite: script.Rewriting()}
+	for _, file := range pages(t) {
+		p, err := readPage(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		figs, _ := figures(p) // TestBook reports the problems
+		if len(figs) == 0 {
+			continue
+		}
+		sh := newShell(t, bin, maxRun)
+		for _, b := range p.blocks {
+			if name := b.option("file"); name != "" {
+				if err := sh.saveFile(name, b.body); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		for _, f := range figs {
+			if err := c.checkFigure(p, f, sh); err != nil {
+				t.Errorf("%s: %v", f.pos, err)
+			}
+		}
+	}
+}
+
 // checkFigure draws a figure and compares it with the file, or refreshes that.
 // A run that fails is drawn as well, up to where it failed.
 func (c *checker) checkFigure(p *page, f figure, sh *shell) error {
@@ -71,14 +103,8 @@ func (c *checker) checkFigure(p *page, f figure, sh *shell) error {
 	if err != nil {
 		return fmt.Errorf("figure %s: %w", f.name, err)
 	}
-	var picture struct {
-		Width int `xml:"width,attr"`
-	}
-	if err := xml.Unmarshal(now, &picture); err != nil {
+	if err := legible(now); err != nil {
 		return fmt.Errorf("figure %s: %w", f.name, err)
-	}
-	if picture.Width > widestFigure {
-		return fmt.Errorf("figure %s is %d pixels wide, at most %d fit a page: draw a shorter time", f.name, picture.Width, widestFigure)
 	}
 	file := filepath.Join(filepath.Dir(p.file), f.name)
 	have, err := os.ReadFile(file)
