@@ -6,29 +6,22 @@ import (
 	"io"
 	"maps"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"praetor/sim/scenario"
+	"praetor/sim"
 	"praetor/sim/story"
-	"praetor/sim/world"
 )
 
 // recorded plays a scenario and returns all that happened in it.
 func recorded(t *testing.T, name string) *story.Record {
 	t.Helper()
-	return played(t, name, false)
-}
-
-func played(t *testing.T, name string, details bool) *story.Record {
-	t.Helper()
-	s, err := scenario.Load(name)
+	s, err := sim.Load(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := world.Play(s, world.Options{Seed: 1, Record: true, Details: details})
+	r, err := s.Play(sim.Options{Seed: 1, Record: true})
 	if err != nil || r.Failure != nil {
 		t.Fatal(err, r.Failure)
 	}
@@ -137,21 +130,33 @@ func TestWhatHappensInAPictureIsDrawn(t *testing.T) {
 	}
 }
 
-// TestWhatLastsIsDrawn: pauses, beliefs and locks have their strips, in the order of time.
+// TestWhatLastsIsDrawn: pauses, beliefs and locks have their strips. Ann's session ends
+// with her node, and Bob's, which has no checks, does not.
 func TestWhatLastsIsDrawn(t *testing.T) {
-	captions := regexp.MustCompile(`<g class="caption"><text[^>]*>([^<]+)`)
-	for name, want := range map[string]string{
-		"doubt":              "stands still, suspected",
-		"first-light":        "suspected, declared dead",
-		"lock-changes-hands": "s1 holds job, lock-delay of job, s2 holds job, s3 holds job",
-	} {
-		var got []string
-		for _, m := range captions.FindAllSubmatch(story.SVG(played(t, name, true), nil, story.Window{}), -1) {
-			got = append(got, string(m[1]))
-		}
-		if got := strings.Join(slices.Compact(got), ", "); got != want {
-			t.Errorf("%s: got %q, want %q", name, got, want)
-		}
+	r := &story.Record{Hosts: []string{"n1", "a1"}, Detailed: true}
+	add := func(host int, kind story.Kind, text string) {
+		id := len(r.Events) + 1
+		r.Events = append(r.Events, story.Event{
+			ID: id, At: time.Duration(id) * time.Second, Host: host, Kind: kind, Text: text, About: story.About{Label: text},
+		})
+	}
+	add(story.World, story.Step, "session ann on=a1 delay=2s")
+	add(story.World, story.Step, "session bob on=a1 delay=2s checks=none")
+	add(0, story.Answer, "acquire job for ann via n1: ok")
+	add(0, story.Answer, "acquire task for bob via n1: ok")
+	add(1, story.Say, "pauses")
+	for _, news := range []string{"suspects a1", "a1 is critical", "a1 is dead", "suspects a1", "a1 is alive"} {
+		add(0, story.Say, news)
+	}
+	add(0, story.Answer, "acquire job for bob via n1: ok")
+	var got []string
+	picture := story.SVG(r, nil, story.Window{To: time.Minute})
+	for _, m := range regexp.MustCompile(`<g class="caption"><text[^>]*>([^<]+)`).FindAllSubmatch(picture, -1) {
+		got = append(got, string(m[1]))
+	}
+	const want = "stands still, suspected, declared dead, ann holds job, lock-delay of job, bob holds job, bob holds task"
+	if got := strings.Join(got, ", "); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
