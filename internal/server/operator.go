@@ -106,6 +106,8 @@ func (s *Server) administer(now time.Duration, w *write, payload []byte) {
 		s.beginTransfer(now, w, a.id)
 	case a.op == adminRemove:
 		s.removePeer(now, w, a)
+	case a.op == adminHealth && s.raft.Committed() < s.raft.ConfigIndex():
+		s.hold(w) // a server that the report lacks takes that for its permission to leave
 	case a.op == adminHealth:
 		s.finish(w, state.Result{OK: true, Data: appendHealth(nil, s.health(now))}, nil)
 	case a.op == adminRenew:

@@ -121,3 +121,19 @@ func TestServerThatWasTakenOutMayLeave(t *testing.T) {
 		t.Errorf("it took %v", took)
 	}
 }
+
+// A removal that is not committed may be undone, and then the others need the server.
+func TestServerStaysWhileItsRemovalIsNotCommitted(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	l, leaver := g.leader(), g.follower()
+	g.passing(l)
+	g.find(func(n *node) bool { return n != l && n != leaver }).hangs = true
+	g.send(l, RemovePeerCommand(leaver.cfg.ID, ""))
+	g.step(200 * time.Millisecond)
+	if st := l.Status(); st.Config.Contains(leaver.cfg.ID) || st.Commit >= st.ConfigIndex {
+		t.Fatalf("the members are the %v as of %d, and %d is committed", st.Config, st.ConfigIndex, st.Commit)
+	}
+	if r := g.withdraw(leaver); r.OK {
+		t.Error("it may leave")
+	}
+}
