@@ -1,9 +1,12 @@
 package raft
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
-// Check returns an error that names the first broken invariant, or nil. Tests and
-// the simulator call it after every step. It reads the whole log.
+// Check returns an error that names the first broken invariant, or nil. Tests call
+// it after every step, and the simulator often. It reads the whole log.
 func (r *Raft) Check() error {
 	for _, c := range [...]struct {
 		ok   bool
@@ -23,6 +26,7 @@ func (r *Raft) Check() error {
 		{r.log.lastTerm() <= r.hard.Term, "the log has no entry of a later term"},
 		{r.disk.durable <= r.disk.issued, "only writes that were asked for are durable"},
 		{len(r.disk.inFlight) == int(r.disk.issued-r.disk.durable), "each write under way is known"},
+		{slices.Equal(r.members.quorum.voters, r.members.current().quorum().voters), "majorities are those of the newest configuration"},
 		{r.asked.count == 0 || r.leader != "" && r.lead == nil, "only a follower with a leader asks for reads"},
 	} {
 		if !c.ok {

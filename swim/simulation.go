@@ -2,6 +2,7 @@ package swim
 
 import (
 	"iter"
+	"net/netip"
 	"time"
 
 	"praetor/internal/wire"
@@ -14,7 +15,8 @@ type Said struct {
 	Seq         uint32 // only in the first four: connects an answer with its ping
 	Name        []byte // the member that it is about or meant for; shares memory with the message
 	Incarnation Incarnation
-	Accuser     []byte // with a State other than Alive: the member that says so
+	Addr        netip.AddrPort // with Alive, and in an exchange of state
+	Accuser     []byte         // with a State other than Alive: the member that says so
 }
 
 // Inspect returns the statements in a datagram or in a frame of a stream. It
@@ -22,6 +24,34 @@ type Said struct {
 // it cannot read. It leaves out user events and exchanges of state.
 func Inspect(b []byte) iter.Seq[Said] {
 	return func(yield func(Said) bool) {
+		for kind, section := range sectionsOf(b) {
+			body := wire.NewReader(section)
+			if s, ok := inspect(kind, body); ok && body.Err() == nil && !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// InspectState is Inspect for the members in an exchange of state.
+func InspectState(b []byte) iter.Seq[Said] {
+	return func(yield func(Said) bool) {
+		for kind, section := range sectionsOf(b) {
+			if kind != kindMembers {
+				continue
+			}
+			for _, r := range decodeRecords(wire.NewReader(section)) {
+				if !yield(r.said()) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// sectionsOf yields the kind and the body of each section of a message.
+func sectionsOf(b []byte) iter.Seq2[sectionKind, []byte] {
+	return func(yield func(sectionKind, []byte) bool) {
 		r := wire.NewReader(b)
 		if version := r.Byte(); version < MinProtocol || version > ProtocolVersion {
 			return
@@ -29,14 +59,16 @@ func Inspect(b []byte) iter.Seq[Said] {
 		r.Take(headerFixed - 1)
 		r.Bytes(MaxLabel)
 		for r.Err() == nil && r.Len() > 0 {
-			kind := sectionKind(r.Byte())
-			body := wire.NewReader(r.Bytes(MaxStream))
-			s, ok := inspect(kind, body)
-			if ok && r.Err() == nil && body.Err() == nil && !yield(s) {
+			kind, body := sectionKind(r.Byte()), r.Bytes(MaxStream)
+			if r.Err() == nil && !yield(kind, body) {
 				return
 			}
 		}
 	}
+}
+
+func (c *claim) said() Said {
+	return Said{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Addr: c.Addr, Accuser: c.accuser}
 }
 
 // inspect reads one section. ok is false if the section is of another kind.
@@ -53,7 +85,7 @@ func inspect(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
 	default:
 		return Said{}, false
 	}
-	return Said{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Accuser: c.accuser}, true
+	return c.said(), true
 }
 
 var probeWords = [...]string{kindPing: "ping", kindAck: "ack", kindNack: "nack", kindPingReq: "ping-req"}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime/debug"
 	"time"
 
@@ -40,7 +41,20 @@ func run(args []string) error {
 	if len(args) > 0 && args[0] == "web" && !command.AsksForHelp(args[1:]) {
 		return web.Run(context.Background(), os.Stdout, args[1:])
 	}
-	return command.Command{Out: os.Stdout, Progress: progress}.Run(args)
+	return command.Command{Program: program(), Out: os.Stdout, Progress: progress}.Run(args)
+}
+
+// program returns how the user has started this program, with the bug that is planted.
+// It returns "" after go run, which gives it an absolute path that does not last.
+func program() string {
+	name := os.Args[0]
+	if filepath.IsAbs(name) {
+		return ""
+	}
+	if bug := os.Getenv(bugs.Switch); bug != "" {
+		return bugs.Switch + "=" + bug + " " + name
+	}
+	return name
 }
 
 // terminal returns f if somebody looks at it, else nil.

@@ -113,3 +113,7 @@ func (s *Server) describedBy(st *Status) bool {
 		st.Term == s.raft.Term() && st.Role == s.raft.Role() && st.Leader == s.raft.Leader() &&
 		st.ConfigIndex == s.raft.ConfigIndex() && st.configTerm == s.raft.ConfigTerm() && !s.membersChanged
 }
+
+// Check returns an error that names a broken invariant of Raft, or nil. It reads the
+// whole log, so it is for tests and the simulator.
+func (s *Server) Check() error { return s.raft.Check() }

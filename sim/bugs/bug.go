@@ -16,7 +16,7 @@ type Bug struct {
 	Rule    string // what the code promises and the slip breaks
 	Section string // where that is written: of a paper, or of the book
 	Checker string // the simulator's rule that should see it, as a Failure names it
-	Scope   string // what search is told to play: raft, swim, kv, catalog, locks, datacenters, access, long, disk or sim
+	Scope   string // what search is told to play: raft, swim, kv, catalog, locks, datacenters, access, long, stores, routine, disk or sim; "": everything
 	Rare    string // why it is seldom seen, and nobody need catch it in a short look; "" of most
 	Story   string // a scenario in which Checker is the first to see it; "" of most
 	Edits   []Edit
@@ -34,17 +34,20 @@ var files embed.FS
 // scopes are the words for Bug.Scope. Those that search does not know as an
 // -only are played with everything: faults of the disk show in what is read
 // back, and those of the simulator anywhere.
-var scopes = []string{"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "sim"}
+var scopes = []string{"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine", "sim"}
 
 // All returns the bugs, by scope and then by name.
-func All() ([]Bug, error) {
-	names, err := fs.Glob(files, "*.txt")
+func All() ([]Bug, error) { return In(files) }
+
+// In returns the bugs in a folder, in the same order.
+func In(dir fs.FS) ([]Bug, error) {
+	names, err := fs.Glob(dir, "*.txt")
 	if err != nil {
 		return nil, err
 	}
 	var all []Bug
 	for _, n := range names {
-		text, err := files.ReadFile(n)
+		text, err := fs.ReadFile(dir, n)
 		if err != nil {
 			return nil, err
 		}
@@ -72,6 +75,7 @@ func All() ([]Bug, error) {
 //	-	advanced := index > r.log.commit && r.log.matches(index, r.hard.Term)
 //	+	advanced := index > r.log.commit
 //
+// Who does not know the simulator leaves out section, checker and scope.
 // A line "rare: " with the reason may follow the scope. Then may come a story, a
 // scenario in which the checker sees the bug before all others do:
 //
@@ -92,9 +96,13 @@ func Parse(name, text string) (Bug, error) {
 		key string
 		to  *string
 	}{{"what", &b.What}, {"rule", &b.Rule}, {"section", &b.Section}, {"checker", &b.Checker}, {"scope", &b.Scope}}
+	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n") // as editors on Windows save it
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
-	for _, f := range fields {
+	for i, f := range fields {
 		value, ok := strings.CutPrefix(lines[0], f.key+": ")
+		if !ok && i >= 2 {
+			continue
+		}
 		if !ok || value == "" {
 			return b, fmt.Errorf("bugs: %s: %q stands where %q must", name, lines[0], f.key+": ...")
 		}
@@ -107,7 +115,7 @@ func Parse(name, text string) (Bug, error) {
 		b.Rare, lines = why, lines[1:]
 	}
 	b.Story, lines = parseStory(lines)
-	if !slices.Contains(scopes, b.Scope) {
+	if b.Scope != "" && !slices.Contains(scopes, b.Scope) {
 		return b, fmt.Errorf("bugs: %s: there is no scope %q", name, b.Scope)
 	}
 	return b, b.parseEdits(lines)

@@ -102,7 +102,7 @@ func (w *workshop) run(ctx context.Context, p program, args ...string) ([]byte, 
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.file, args...)
 	cmd.Dir = w.root
-	cmd.Env = append(os.Environ(), switchEnv+"="+p.bug)
+	cmd.Env = append(os.Environ(), Switch+"="+p.bug)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -40,7 +40,7 @@ func TestOnlyAPanicCountsAsCaught(t *testing.T) {
 func TestAStoryShowsItsBugToItsRule(t *testing.T) {
 	w := workshop{root: t.TempDir(), dir: t.TempDir()}
 	file := filepath.Join(w.root, "sim")
-	breaks := "#!/bin/sh\n[ -z \"$" + switchEnv + "\" ] || printf '\\nFAILED the rule (a paper, 4.2): broken at 1s\\n'\n"
+	breaks := "#!/bin/sh\n[ -z \"$" + Switch + "\" ] || printf '\\nFAILED the rule (a paper, 4.2): broken at 1s\\n'\n"
 	if err := os.WriteFile(file, []byte(breaks), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -35,20 +35,21 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	fs.SetOutput(c.Out)
 	seeds := fs.Uint64("seeds", 1000, "how many runs to look for each bug in")
 	only := fs.String("only", "", "plant only these bugs, or those of these scopes, with commas between")
+	dir := fs.String("dir", "", "plant the bugs in this folder instead of those that come with the simulator")
 	scenarios := fs.Bool("scenarios", true, "see which scenarios catch each bug, too")
 	strict := fs.Bool("strict", false, "stop at the first that catches a bug, and fail if nobody catches one that is not rare")
 	asJSON := fs.Bool("json", false, "print the matrix as JSON")
 	shrink := fs.Bool("shrink", false, "shrink the first random run that each makes fail, instead of the matrix")
 	seconds := fs.Float64("seconds", 60, "with -shrink: how long each may take")
 	md := fs.String("md", "", "write the matrix to this file, as Markdown")
-	keep := fs.String("o", "", "only build the simulator with the bugs, to this file; "+switchEnv+" names the one that it has")
+	keep := fs.String("o", "", "only build the simulator with the bugs, to this file; "+Switch+" names the one that it has")
 	if err := command.ParseOptions(fs, args); err != nil {
 		return err
 	}
 	if *keep != "" {
-		return c.keep(ctx, *keep)
+		return c.keep(ctx, *dir, *keep)
 	}
-	all, err := All()
+	all, err := load(*dir)
 	if err != nil {
 		return err
 	}
@@ -78,13 +79,25 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	return nil
 }
 
+// load returns the bugs in a folder, or for "" those that come with the simulator.
+func load(dir string) ([]Bug, error) {
+	if dir == "" {
+		return All()
+	}
+	all, err := In(os.DirFS(dir))
+	if err == nil && len(all) == 0 {
+		err = fmt.Errorf("bugs: -dir %s: there is no file NAME.txt; sim/bugs has examples", dir)
+	}
+	return all, err
+}
+
 // keep builds the simulator with the bugs for whoever wants to look at one.
-func (c Command) keep(ctx context.Context, file string) error {
-	missing, err := Build(ctx, file)
+func (c Command) keep(ctx context.Context, dir, file string) error {
+	missing, err := buildAll(ctx, dir, file, native)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "%s has a bug if %s names it", file, switchEnv)
+	fmt.Fprintf(c.Out, "%s has a bug if %s names it", file, Switch)
 	for _, name := range missing {
 		fmt.Fprintf(c.Out, "; %s is not in it", name)
 	}

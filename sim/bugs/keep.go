@@ -16,16 +16,16 @@ import (
 // It returns the names of the bugs that are not in it: those that change more
 // than the bodies of functions, and those that no longer apply.
 func Build(ctx context.Context, out string) (missing []string, err error) {
-	return buildAll(ctx, out, native)
+	return buildAll(ctx, "", out, native)
 }
 
 // BuildWasm is like [Build], but compiles the main package pkg for a browser.
 func BuildWasm(ctx context.Context, out, pkg string) (missing []string, err error) {
-	return buildAll(ctx, out, target{pkg, []string{"GOOS=js", "GOARCH=wasm"}})
+	return buildAll(ctx, "", out, target{pkg, []string{"GOOS=js", "GOARCH=wasm"}})
 }
 
-func buildAll(ctx context.Context, out string, t target) (missing []string, err error) {
-	all, err := All()
+func buildAll(ctx context.Context, dir, out string, t target) (missing []string, err error) {
+	all, err := load(dir)
 	if err != nil {
 		return nil, err
 	}

@@ -73,7 +73,7 @@ func (k Kill) text() string {
 	}
 	if k.Seeds > 0 {
 		seeds, by = fmt.Sprint(k.Seeds), k.Rule
-		if k.Rule != k.Bug.Checker {
+		if k.Bug.Checker != "" && k.Rule != k.Bug.Checker {
 			by += fmt.Sprintf(" (expected: %s)", k.Bug.Checker)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// switchEnv names the bug that a merged simulator has.
-const switchEnv = "PRAETOR_PLANTED"
+// Switch is the environment variable that names the bug that a merged simulator has.
+const Switch = "PRAETOR_PLANTED"
 
 // merge makes one simulator of many, which saves a build for each bug (mutant
 // schemata: Untch, Offutt and Harrold, "Mutation Analysis Using Mutant
@@ -46,7 +46,7 @@ func merge(all []Bug, read func(file string) ([]byte, error)) (files map[string]
 		}
 		files[file] = s.merged()
 		dir := path.Dir(file)
-		files[dir+"/planted_bug.go"] = fmt.Sprintf("package %s\n\nimport \"os\"\n\nvar planted = os.Getenv(%q)\n", s.pkg, switchEnv)
+		files[dir+"/planted_bug.go"] = fmt.Sprintf("package %s\n\nimport \"os\"\n\nvar planted = os.Getenv(%q)\n", s.pkg, Switch)
 	}
 	return files, alone, nil
 }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"slices"
 	"time"
 
 	"praetor/catalog"
@@ -51,9 +52,15 @@ func (c *nodes) Committed(a Agent, e raft.Entry, _ *state.View) {
 		return
 	}
 	name := cmd.Deregistration.Node
-	if h := hostNamed(c, name); h != nil && !h.Leaving() && !c.leftLately(h) && !c.Expelled(name) {
+	if h := hostNamed(c, name); h != nil && !h.Leaving() && !c.leftLately(h) && !c.Expelled(name) && !forgettable(c, h) {
 		c.Fail(ruleStays, on(a.Host(), h), "%s is taken out at index %d", name, e.Index)
 	}
+}
+
+// forgettable reports whether a host has been down for so long that gossip may have
+// forgotten it.
+func forgettable(w World, h Host) bool {
+	return h.Agent() == nil && slices.ContainsFunc(servers(w), func(a Agent) bool { return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8 })
 }
 
 // leftLately reports whether an agent that is back had left not long ago: the order to
@@ -96,7 +103,7 @@ func (c *nodes) Quiet() {
 			if _, met := a.Member(other.Name()); !met && a.Now() < server.NewcomerGrace+time.Second {
 				continue // it may be that they only have to meet
 			}
-			listed := i < len(c.listed) && c.listed[i]
+			listed := i < len(c.listed) && c.listed[i] && !forgettable(c, other) && !other.Leaving()
 			if got := Health(a.Server().View(), other.Name()); !mayBe(other, got, listed) && !c.Early(ruleAgrees, boundRejoin) {
 				c.Fail(ruleAgrees, on(h, other), "serfHealth of %s is %s, which it is not", other.Name(), got)
 			}

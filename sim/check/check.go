@@ -94,6 +94,9 @@ type Checkers struct {
 	World   World
 	History history.History
 
+	Claims       *claims
+	Barriers     *barriers
+	Registry     *registry
 	Stores       *stores
 	Watches      *watches
 	Transactions *transactions
@@ -114,6 +117,7 @@ type Checkers struct {
 	gossip          *gossip
 	probes          *probes
 	deaths          *deaths
+	periods         *periods
 	rumours         *rumours
 	samples         perAgent[time.Duration] // when the next one is due
 	linearizability *linearizability
@@ -137,6 +141,10 @@ func New(w World) *Checkers {
 	c.Liveness = &liveness{World: w, gossip: c.gossip}
 	c.deaths = &deaths{World: w, gossip: c.gossip}
 	c.probes = &probes{World: w, deaths: c.deaths}
+	c.Claims = &claims{World: w, gossip: c.gossip}
+	c.periods = &periods{World: w}
+	c.Barriers = &barriers{w, c.log}
+	c.Registry = &registry{World: w}
 	c.rumours = &rumours{World: w}
 	c.linearizability = &linearizability{World: w, history: &c.History}
 	c.Watches = &watches{World: w, log: c.log, writes: c.writes}
@@ -182,9 +190,13 @@ func New(w World) *Checkers {
 		c.Datacenters,
 		c.rumours,
 		&summaries{w},
-		&lookups{World: w},
-		&aliases{w},
 		&delays{World: w},
+		c.Claims,
+		c.periods,
+		c.Registry,
+		&messages{World: w, disks: c.disks, log: c.log},
+		&leases{World: w},
+		&upkeep{World: w, disks: c.disks},
 	} {
 		c.add(checker)
 	}
@@ -200,6 +212,15 @@ func (c *Checkers) Started(a Agent, stored raft.Stored, view *state.View) {
 
 // Stops is told that an agent is about to end.
 func (c *Checkers) Stops(a Agent) { c.gossip.incarnation(a.Host()) }
+
+// MayStart reports whether a server may find that on its disk after a crash at this moment.
+func (c *Checkers) MayStart(h Host, stored raft.Stored) bool {
+	l := c.disks.host(h)
+	return l == nil || l.allows(imageOf(stored))
+}
+
+// Withdrawn is told that a server is answered that it is out of the cluster, and may go.
+func (c *Checkers) Withdrawn(a Agent) { c.log.withdrawn(a) }
 
 // Resumed is told that an agent goes on that stood still.
 func (c *Checkers) Resumed(a Agent) { c.contacts.resumed(a) }
@@ -266,6 +287,8 @@ func (c *Checkers) Gossips(a Agent, cause Cause, from netip.AddrPort, message []
 	if message != nil {
 		c.probes.hears(a, from, message)
 		c.rumours.hears(a, message)
+		c.Claims.hears(a, cause, message)
+		c.periods.hears(a, cause, from, message)
 	}
 }
 
@@ -304,7 +327,12 @@ func (c *Checkers) Ticked(a Agent, now time.Duration) {
 }
 
 // Traced is told of a step of gossip that an agent writes to its trace.
-func (c *Checkers) Traced(h Host, e *swim.TraceEvent) { c.deaths.traced(h, e) }
+func (c *Checkers) Traced(h Host, e *swim.TraceEvent) {
+	c.deaths.traced(h, e)
+	if a := h.Agent(); a != nil {
+		c.periods.traced(a, e)
+	}
+}
 
 // Locks is told that a step acquires or releases a key. That is no write of the
 // history, so only the rules of locks judge the key, and those of reads do not.

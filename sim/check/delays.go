@@ -108,3 +108,8 @@ func difference(a, b []string) []string { return append(without(a, b), without(b
 // sampleEvery is the least time between two samples of an agent. What was under way
 // at one sample must be done at the next.
 const sampleEvery time.Duration = boundCall
+
+// without returns the texts of a that b lacks.
+func without(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(s string) bool { return slices.Contains(b, s) })
+}

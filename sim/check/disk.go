@@ -9,7 +9,8 @@ import (
 	"praetor/raft"
 )
 
-var ruleSynced = NewRule("what was synced stays", "raft figure 2, persistent state",
+// RuleSynced is also checked by the engine, on copies of a disk.
+var RuleSynced = NewRule("what was synced stays", "raft figure 2, persistent state",
 	"Term, vote and log are on stable storage before a server answers, so a crash finds again all that was confirmed, and each write whole or not at all.")
 
 // disks follows what servers ask their disks to hold, and checks what a server
@@ -56,7 +57,7 @@ func (d *disks) cluster(a Agent) raft.ClusterID {
 func (d *disks) Started(a Agent, stored raft.Stored, _ *state.View) {
 	h, found := a.Host(), imageOf(stored)
 	if old := d.host(h); old != nil && !old.allows(found) {
-		d.Fail(ruleSynced, on(h),
+		d.Fail(RuleSynced, on(h),
 			"found term %d, vote %q and a log up to %d; confirmed were term %d, vote %q and a log up to %d, and %d writes were under way",
 			found.Hard.Term, found.Hard.Vote, found.Last(), old.durable.Hard.Term, old.durable.Hard.Vote, old.durable.Last(), len(old.pending))
 	}

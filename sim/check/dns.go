@@ -14,7 +14,8 @@ import (
 )
 
 var (
-	ruleDNSCatalog = NewRule("DNS answers what the catalog says", "praetor, DNS",
+	// RuleDNSCatalog is also checked by the engine, which sees whether the catalog could be read.
+	RuleDNSCatalog = NewRule("DNS answers what the catalog says", "praetor, DNS",
 		"An answer holds just those instances without a critical check, their own or their node's, that the server's catalog has.")
 	ruleDNSAnswers = NewRule("DNS answers", "praetor, DNS",
 		"As long as some server can be reached, each question has an answer.")
@@ -67,7 +68,7 @@ func ComparePlaces(a, b dns.Place) int {
 func (c *discovery) LookedUp(h Host, service string, begin time.Duration, got Answer) {
 	if a := h.Agent(); a.Server() != nil && got.Err == nil {
 		if want := Usable(a.Server().View().Catalog, service); !slices.Equal(want, got.Places) {
-			c.Fail(ruleDNSCatalog, on(h), "%s: answered %v, but the catalog has %v", service, got, Answer{Places: want})
+			c.Fail(RuleDNSCatalog, on(h), "%s: answered %v, but the catalog has %v", service, got, Answer{Places: want})
 			return
 		}
 	}
@@ -115,6 +116,9 @@ func (c *discovery) instance(h Host, i Instance, begin time.Duration, got Answer
 
 // Executed judges what a prepared query, executed on a View, came to.
 func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, begin time.Duration, got Answer) {
+	if q.Template.Type != "" {
+		return // it is a random user's, which the model judges
+	}
 	service := q.Service.Service
 	if want := Usable(v.Catalog, service); !slices.Equal(want, slices.Compact(slices.Clone(got.Places))) {
 		c.Fail(ruleQueryCatalog, on(h), "%s: answered %v, but the catalog has %v", q.Name, got, Answer{Places: want})

@@ -28,6 +28,7 @@ type report struct {
 	incarnation swim.Incarnation
 	reaped      bool
 	at          time.Duration
+	member      swim.Member
 }
 
 // last returns the last report about a member, if there is one.
@@ -82,5 +83,5 @@ func (c *gossip) remember(a Agent, e swim.Event) {
 	if *known == nil {
 		*known = map[string]report{}
 	}
-	(*known)[e.Member.Name] = report{e.Member.ID, e.Member.State, e.Member.Incarnation, e.Kind == swim.Reaped, c.Now()}
+	(*known)[e.Member.Name] = report{e.Member.ID, e.Member.State, e.Member.Incarnation, e.Kind == swim.Reaped, c.Now(), e.Member}
 }

@@ -91,6 +91,9 @@ func (c *probes) Gossiped(a Agent, packets []swim.Packet) {
 		return // it probes nobody any more
 	}
 	c.answers(a, d, packets)
+	if now.Places.Updates > was.Places.Updates && !acked {
+		c.Fail(ruleAck, on(h), "%s measures a round trip, but has no ack for its probe %d", h.Name(), d.own)
+	}
 	failed := now.Probes.Failed > was.Probes.Failed
 	c.health(a, d, now, was, acked, failed)
 	if failed {

@@ -74,6 +74,41 @@ func (c *services) copy(leader, a Agent) {
 	if !slices.Equal(has, want) && !c.Early(ruleCopy, BoundCatalog) {
 		c.Fail(ruleCopy, on(h, leader.Host()), "the agent has %s, the catalog %s", listText(want), listText(has))
 	}
+	nodes := leader.Server().View().Catalog
+	if n, _ := nodes.Node(h.Name(), nil); n != nil && (n.ID != a.Self().ID || n.Address != a.Self().Addr.Addr().String()) && !c.Early(ruleCopy, BoundCatalog) {
+		c.Fail(ruleCopy, on(h, leader.Host()), "the agent is %s at %v, the catalog has %s at %s", a.Self().ID, a.Self().Addr, n.ID, n.Address)
+	}
+	for _, k := range a.Checks() {
+		if copied := nodes.Check(h.Name(), k.Check.CheckID); copied != nil && copied.Output != k.Check.Output && !c.Early(ruleCopy, BoundCatalog) {
+			c.Fail(ruleCopy, on(h, leader.Host()), "the output of %s is %q, and in the catalog %q", copied.CheckID, k.Check.Output, copied.Output)
+		}
+	}
+}
+
+// Reloads is told that an agent is about to read files with so many services. The
+// function that it returns judges the outcome.
+func (c *services) Reloads(a Agent, services int) func() {
+	split := func() (api []string, filed int) {
+		for _, s := range a.Services() {
+			if s.Source == local.FromFile {
+				filed++
+			} else {
+				api = append(api, s.Service.ID)
+			}
+		}
+		for _, k := range a.Checks() {
+			if k.Definition.Source == local.FromAPI {
+				api = append(api, k.Definition.ID)
+			}
+		}
+		return api, filed
+	}
+	before, _ := split()
+	return func() {
+		if after, filed := split(); !slices.Equal(before, after) || filed != services {
+			c.Fail(ruleRegistered, on(a.Host()), "it had %v from the API; after a reload of %d services it has %v, and %d from files", before, services, after, filed)
+		}
+	}
 }
 
 // Calls judges that an agent calls the servers. It takes a service out of the catalog
@@ -95,8 +130,7 @@ func (c *services) Calls(a Agent, call local.Call) {
 }
 
 // Called judges what an agent makes of the end of a call: a write to the catalog that
-// failed is tried again soon, and what has changed while one was under way is written
-// next. That the agent finds out in a minute or two what the catalog lacks is no reason
+// failed is tried again soon. That the agent finds out in a minute or two what the catalog lacks is no reason
 // to wait for it.
 func (c *services) Called(a Agent, call local.Call, err error) {
 	h, calls := a.Host(), *c.calls.of(a)
@@ -109,14 +143,6 @@ func (c *services) Called(a Agent, call local.Call, err error) {
 				c.Fail(ruleSoon, on(h), "%s has not called the servers again since a write of it failed %v ago: %v", h.Name(), boundRetry, err)
 			}
 		})
-		return
-	}
-	if s := call.Registration.Service; s != nil {
-		for _, now := range a.Services() {
-			if now.Service.ID == s.ID && now.Synced && serviceText(&now.Service) != serviceText(s) {
-				c.Fail(ruleSoon, on(h), "%s has written %s, and takes it for %s", h.Name(), serviceText(s), serviceText(&now.Service))
-			}
-		}
 	}
 }
 
@@ -149,15 +175,22 @@ func agentTexts(a Agent) []string {
 	return texts
 }
 
+// serviceText describes all that an agent decides of a service.
 func serviceText(s *catalog.Service) string {
+	text := fmt.Sprintf("service %s (%s, port %d, tags %v", s.ID, s.Service, s.Port, s.Tags)
 	if s.Address != "" {
-		return fmt.Sprintf("service %s (%s, at %s:%d, tags %v)", s.ID, s.Service, s.Address, s.Port, s.Tags)
+		text += ", at " + s.Address
 	}
-	return fmt.Sprintf("service %s (%s, port %d, tags %v)", s.ID, s.Service, s.Port, s.Tags)
+	if len(s.Meta)+len(s.TaggedAddresses) > 0 || s.Kind != "" || s.EnableTagOverride || s.Weights != (catalog.Weights{Passing: 1, Warning: 1}) {
+		text += fmt.Sprintf(", kind %q, %v, %v, weights %v, tag override %v", s.Kind, s.Meta, s.TaggedAddresses, s.Weights, s.EnableTagOverride)
+	}
+	return text + ")"
 }
 
+// checkText describes all that an agent decides of a check, but for its output, which may
+// come late.
 func checkText(c *catalog.Check) string {
-	return fmt.Sprintf("check %s of %q: %s", c.CheckID, c.ServiceID, c.Status)
+	return fmt.Sprintf("check %s of %q: %s (%s)", c.CheckID, c.ServiceID, c.Status, strings.Join([]string{c.Name, c.Type, c.Interval, c.Timeout, c.Notes}, "|"))
 }
 
 func checkTexts(cs []local.CheckState) (texts []string) {

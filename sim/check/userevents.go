@@ -1,6 +1,7 @@
 package check
 
 import (
+	"reflect"
 	"slices"
 	"time"
 
@@ -38,6 +39,7 @@ func (c *userEvents) Fired(a Agent, e swim.UserEvent) {
 		}
 	}
 	c.fired = append(c.fired, f)
+	c.At(f.at+boundEvent, func() { c.reached(f) })
 }
 
 // knows reports whether an agent takes another for what it is now.
@@ -56,6 +58,9 @@ func (c *userEvents) Took(a Agent, events []swim.UserEvent) {
 			c.Fail(ruleEventOnce, on(a.Host()), "%s takes in %s once more", a.Host().Name(), e.Name)
 		}
 		*taken = append(*taken, e.ID)
+		if !slices.ContainsFunc(c.fired, func(f firedEvent) bool { return reflect.DeepEqual(f.UserEvent, e) }) {
+			c.Fail(ruleEventOnce, on(a.Host()), "%s takes in %+v, which nobody has fired", a.Host().Name(), e)
+		}
 	}
 }
 
@@ -64,18 +69,16 @@ func (c *userEvents) Took(a Agent, events []swim.UserEvent) {
 // group's size (swim 5).
 const boundEvent = 10 * time.Second
 
-// Quiet checks that what was fired when nothing went wrong any more has come to all
+// reached checks that what was fired when nothing went wrong any more has come to all
 // that the sender knew and that knew it, if they still run. Others may hold the event
 // for older than they are: its time is what the sender knew of the clock.
-func (c *userEvents) Quiet() {
-	for _, f := range c.fired {
-		if c.Disturbed() > f.at || c.Now()-f.at < boundEvent || !c.Clear() {
-			continue
-		}
-		for _, h := range f.to {
-			if a := h.Agent(); a != nil && h.Changed() < f.at && !h.Leaving() && !slices.Contains(*c.taken.of(a), f.ID) {
-				c.Fail(ruleEventReaches, on(f.by, h), "%s, fired by %s at %.6fs, has not come to %s", f.Name, f.by.Name(), f.at.Seconds(), h.Name())
-			}
+func (c *userEvents) reached(f firedEvent) {
+	if c.Disturbed() > f.at || !c.Clear() {
+		return
+	}
+	for _, h := range f.to {
+		if a := h.Agent(); a != nil && h.Changed() < f.at && !h.Leaving() && !slices.Contains(*c.taken.of(a), f.ID) {
+			c.Fail(ruleEventReaches, on(f.by, h), "%s, fired by %s at %.6fs, has not come to %s", f.Name, f.by.Name(), f.at.Seconds(), h.Name())
 		}
 	}
 }

@@ -50,6 +50,7 @@ type Host interface {
 	Datacenter() string // "" if the run has no several
 	Agent() Agent       // nil while it is down
 
+	SnapshotEvery() int            // entries; 0: seldom
 	Starts() int                   // how often its agent was started
 	Changed() time.Duration        // when its agent began or ended last
 	Leaving() bool                 // its agent was told to leave
@@ -77,6 +78,8 @@ type Agent interface {
 	Members() []swim.Member
 	LiveMembers() int // as its gossip counts them
 	GossipStats() swim.Stats
+	Gossip() *swim.Config
+	Ticks() bool // the event under way is a deadline
 
 	Services() []local.ServiceState
 	Checks() []local.CheckState
@@ -95,6 +98,7 @@ type Server interface {
 	Status() *server.Status
 	View() *state.View
 	Current(now time.Duration) bool
+	Check() error
 }
 
 // Instance is an instance of a service as it truly is, whatever its agent and the

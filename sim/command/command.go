@@ -17,6 +17,7 @@ import (
 
 // Command is the command line of the simulator.
 type Command struct {
+	Program  string // how its user starts it, for the commands that it suggests; "": world.InRepository
 	Out      io.Writer
 	Progress io.Writer // shows how far a search is; nil: nobody looks
 }
@@ -46,7 +47,8 @@ const usage = `sim plays whole clusters in one thread, under a virtual clock.
       -from N   the first seed (default 1)
       -seconds S  stop after so much real time (default: none)
       -only AIM   what the faults aim at: raft, swim, kv, catalog, locks, access,
-                  datacenters, long (5 to 30 minutes) or all (default)
+                  stores, routine, datacenters, long (5 to 30 minutes),
+                  or all of them in turn (default)
       -keep-going go on after a failure, and count them
       -twice    play each one twice: the runs must be the same
       -workers N  how many runs at once (default: one for each core)
@@ -54,6 +56,7 @@ const usage = `sim plays whole clusters in one thread, under a virtual clock.
   sim bugs                          plant known bugs, and see who catches them
       -seeds N  how many runs to look for each in (default 1000)
       -only B,B only these bugs, or those of these scopes
+      -dir DIR  the bugs in this folder instead, such as your own
       -scenarios=false  do not look which scenarios catch it
       -strict   stop at the first that catches it, and fail if nobody does
       -shrink   shrink the first run that each makes fail instead, and tell how

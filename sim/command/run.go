@@ -83,7 +83,7 @@ func (c Command) run(args []string) error {
 		return err
 	}
 	start := time.Now()
-	r, err := world.Play(s, world.Options{Seed: f.seed, Out: c.Out, Verbose: f.verbose, Record: f.draws(), Details: f.details || f.html != ""})
+	r, err := world.Play(s, world.Options{Program: c.Program, Seed: f.seed, Out: c.Out, Verbose: f.verbose, Record: f.draws(), Details: f.details || f.html != ""})
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (c Command) finish(s *scenario.Scenario, f runFlags, r world.Result) error 
 	var x *story.Explanation
 	if r.Failure != nil {
 		var err error
-		if x, r, err = world.ExplainRun(s, world.Options{Seed: f.seed}, r); err != nil {
+		if x, r, err = world.ExplainRun(s, world.Options{Program: c.Program, Seed: f.seed}, r); err != nil {
 			return fmt.Errorf("%w\n%w", r.Failure, err)
 		}
 		fmt.Fprintf(c.Out, "\nFAILED %v", x)

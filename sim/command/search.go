@@ -10,7 +10,7 @@ import (
 
 // search plays random scenarios until one fails or enough were played.
 func (c Command) search(args []string) error {
-	var s search.Search
+	s := search.Search{Program: c.Program}
 	fs := flag.NewFlagSet("search", flag.ContinueOnError)
 	fs.SetOutput(c.Out)
 	fs.Uint64Var(&s.Seeds, "seeds", 100, "how many runs")

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"praetor/sim/random"
 	"praetor/sim/shrink"
+	"praetor/sim/world"
 )
 
 // shrink shrinks the random run of a seed, or a scenario.
@@ -48,6 +50,6 @@ func (c Command) shrink(args []string) error {
 	if err := os.WriteFile(*out, []byte(r.Scenario), 0o644); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Out, "%s: %s\nplay it with: go run ./cmd/sim run %s -seed %d\n", *out, r.Size, *out, r.Seed)
+	fmt.Fprintf(c.Out, "%s: %s\nplay it with: %s run %s -seed %d\n", *out, r.Size, cmp.Or(c.Program, world.InRepository), *out, r.Seed)
 	return nil
 }

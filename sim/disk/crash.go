@@ -46,6 +46,12 @@ func (d *Disk) CrashLeaving(what Leaves, rng *rand.Rand) {
 	d.lifetime++
 }
 
+// Crashed returns another disk that holds what a crash at this moment may leave. This
+// disk stays as it is.
+func (d *Disk) Crashed(rng *rand.Rand) *Disk {
+	return d.crashed(func(int) bool { return Anything.keeps(rng) }, func(_, _ int, w write) []write { return Anything.draw(rng, w) })
+}
+
 // Copy returns another disk that holds what is durable on this one.
 func (d *Disk) Copy() *Disk {
 	c := New()

@@ -38,6 +38,19 @@ func dnsQuestions() []Question {
 			return noName
 		})
 	}
+	add(q, "DNS, SRV of", Never, []string{"_api._tcp.service", "_api._blue.service.dc1", "api.service.dc1"}, ask(wire.TypeSRV, ".consul."), func(s *State, name string) []string {
+		wanted := catalog.ServiceQuery{Service: "api"}
+		if strings.Contains(name, "blue") {
+			wanted.Tags = []string{"blue"}
+		}
+		return records(wire.TypeSRV, s.selected(wanted))
+	})
+	add(q, "DNS, TXT of the node", Never, nodeNames[:1], ask(wire.TypeTXT, ".node.dc1.consul."), func(s *State, name string) []string {
+		if n := s.nodes[fold(name)]; n != nil {
+			return reply(each(sortedKeys(n.Meta), func(key string) string { return fmt.Sprintf("%q", key+"="+n.Meta[key]) }))
+		}
+		return noName
+	})
 	add(q, "DNS, SRV of the query", Never, []string{"geo", "geo-api"}, ask(wire.TypeSRV, ".query.consul."), func(s *State, name string) []string {
 		if found := s.resolve(name); found != nil {
 			return records(wire.TypeSRV, s.selected(found.Service))
@@ -76,7 +89,8 @@ func records(kind uint16, instances []catalog.Instance) []string {
 	var found []string
 	for _, i := range instances {
 		ip, weight := cmp.Or(i.Service.Address, i.Node.Address), i.Service.Weights.Passing
-		if slices.ContainsFunc(i.Checks, func(c *catalog.Check) bool { return c.Status == catalog.Warning }) {
+		has := each(i.Checks, func(c *catalog.Check) string { return c.Status })
+		if slices.Contains(has, catalog.Warning) && !slices.Contains(has, catalog.Critical) { // a query may ignore a check
 			weight = i.Service.Weights.Warning
 		}
 		if kind == wire.TypeSRV {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -54,6 +55,19 @@ func Draw(r *rand.Rand, v *state.View) Command {
 		ops[i] = d.operation()
 	}
 	return Command{Txn: ops}
+}
+
+// Flood returns commands that write 5,000 keys, and then delete them as a tree.
+func Flood() (commands []Command) {
+	const tree = "u/b/"
+	for i := range 40 {
+		ops := make([]state.Operation, 125)
+		for j := range ops {
+			ops[j] = state.Operation{Verb: state.VerbSet, Entry: &kv.Entry{Key: fmt.Sprintf("%s%d/%d", tree, i, j)}}
+		}
+		commands = append(commands, Command{Txn: ops})
+	}
+	return append(commands, Command{KV: &kv.Command{Op: kv.OpDeleteTree, Key: tree}})
 }
 
 type drawer struct {

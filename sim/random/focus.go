@@ -11,7 +11,7 @@ type Focus uint8
 
 // The focuses.
 const (
-	All         Focus = iota // any fault, any work
+	All         Focus = iota // one of the others, or any fault with any work
 	Raft                     // a few servers, and what is hard for their log
 	SWIM                     // many members, and what is hard for gossip
 	KV                       // busy clients on few keys
@@ -20,9 +20,29 @@ const (
 	Datacenters              // several of them, and the links between them
 	Access                   // tokens that are revoked while agents are cut off
 	Long                     // 5 to 30 minutes with few faults, and many edits of services
+	Stores                   // commands of every kind, snapshots and restores
+	Routine                  // an operator's chores in a healthy cluster
 )
 
-var Focuses = []string{"all", "raft", "swim", "kv", "catalog", "locks", "datacenters", "access", "long"}
+var Focuses = []string{"all", "raft", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine"}
+
+// mix is what twenty-five seeds in a row aim at if the search has no focus. So even a
+// short search tries everything. The costly focuses come last, and seldom.
+var mix = [...]Focus{
+	Long, All, All, Raft, Stores, SWIM, Catalog, Routine, KV, Locks, Raft, All, Catalog,
+	Routine, SWIM, Stores, Raft, Locks, Routine, Catalog, All, SWIM, Raft, Routine, Access,
+}
+
+// of returns the focus of one seed.
+func (f Focus) of(seed uint64) Focus {
+	switch {
+	case f != All:
+		return f
+	case seed%50 == 49:
+		return Datacenters
+	}
+	return mix[seed%uint64(len(mix))]
+}
 
 // FocusNames lists the focuses for a reader.
 var FocusNames = strings.Join(Focuses, ", ")

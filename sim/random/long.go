@@ -20,10 +20,11 @@ func (r *randomScenario) longRun() {
 	r.line("lockers 3 keys=2 think=3s ttl=15s delay=5s strays=10 flags=1 cas=1")
 	r.line("services 4 names=2 flip=30s")
 	r.line("lookups 1 think=3s queries=1")
-	o := &operator{randomScenario: r, now: time.Second, registered: map[string]bool{}}
+	r.line("users 1 think=10s")
+	o := &operator{randomScenario: r, now: time.Second, pause: 2 * time.Second, registered: map[string]bool{}}
 	for end := r.between(5*time.Minute, 30*time.Minute); o.now < end; {
 		o.edit(r.between(5*time.Second, 30*time.Second), "")
-		o.outage()
+		o.outage(3 * time.Minute)
 		o.edit(min(end-o.now, pick(r, 20*time.Second, 4*time.Minute)), "")
 	}
 	if n := r.server(); r.coin() {
@@ -36,21 +37,48 @@ func (r *randomScenario) longRun() {
 	r.line("quiet 150s")
 }
 
+// edits draws a minute in which an operator changes services and checks without rest,
+// somebody changes the catalog behind the agents, and hosts fail one at a time.
+func (r *randomScenario) edits() {
+	r.servers, r.agents = 3, 2
+	r.line("servers 3 snapshot=%d", 20+r.rand.IntN(100))
+	r.line("agents 2")
+	r.line("network delay=%dms jitter=%dms", r.rand.IntN(10), 1+r.rand.IntN(40))
+	r.line("expect members 5 alive")
+	r.line("lookups 1 think=1s queries=1")
+	o := &operator{randomScenario: r, now: 10 * time.Second, pause: 100 * time.Millisecond, tampers: true, registered: map[string]bool{}}
+	for o.now < time.Minute {
+		o.edit(r.between(2*time.Second, 10*time.Second), "")
+		o.outage(20 * time.Second)
+	}
+	r.line("recover all")
+	r.line("progress")
+	r.line("quiet 150s")
+}
+
 // operator writes the steps of a long run, in the order of their times.
 type operator struct {
 	*randomScenario
 	now        time.Duration
+	pause      time.Duration // the shortest between two edits that do not meet
+	tampers    bool
 	registered map[string]bool // by host and ID of the instance: "a1 e2"
 }
 
 // outage draws one fault and its end. The edits go on meanwhile.
-func (o *operator) outage() {
+func (o *operator) outage(longest time.Duration) {
 	host := pick(o.randomScenario, "a1", "a2", o.server(), o.server())
-	lasts := o.between(2*time.Second, 3*time.Minute)
+	lasts := o.between(2*time.Second, longest)
 	if o.coin() {
 		o.line("%s %s", pick(o.randomScenario, "crash", "kill"), host)
 		o.edit(lasts, host)
 		o.line("restart %s", host)
+		return
+	}
+	if o.rand.IntN(3) == 0 {
+		o.line("pause %s", host)
+		o.edit(min(lasts, 20*time.Second), host)
+		o.line("resume %s", host)
 		return
 	}
 	o.line("isolate %s", pick(o.randomScenario, host, "leader"))
@@ -65,7 +93,7 @@ func (o *operator) edit(lasts time.Duration, down string) {
 	for end := o.now + lasts; o.now < end; {
 		o.now += time.Millisecond
 		if o.coin() {
-			o.now += o.between(2*time.Second, 20*time.Second).Round(time.Millisecond)
+			o.now += o.between(o.pause, 10*o.pause).Round(time.Millisecond)
 			host = pick(o.randomScenario, "a1", "a1", "a2", "n1")
 		}
 		if host != down {
@@ -79,22 +107,32 @@ func (o *operator) change(host string) string {
 	r := o.randomScenario
 	id, check := pick(r, "e1", "e2", "e3"), pick(r, "x1", "x2")
 	instance := host + " " + id
-	switch what := r.rand.IntN(10); {
+	switch what := r.rand.IntN(12); {
 	case what < 2 || !o.registered[instance]:
 		o.registered[instance] = true
-		return fmt.Sprintf("register %s %s id=%s every=5s%s%s", host, pick(r, "web", "web", "db"), id,
-			pick(r, "", " tag=blue", " tag=green"), pick(r, "", " address=1", " address=2"))
+		return fmt.Sprintf("register %s id=%s %s", host+" "+pick(r, "web", "web", "web", "db"), id, o.definition(id))
+	case what == 10:
+		return fmt.Sprintf("reload %s services=%d", host, r.rand.IntN(3))
+	case what == 11 && o.tampers:
+		return "tamper " + host
 	case what == 2:
 		o.registered[instance] = false
 		return "deregister " + instance
 	case what == 3:
 		return "maintenance " + pick(r, instance, host) + pick(r, " on", " off", " off")
 	case what < 6:
-		return "turn " + instance + pick(r, " passing", " passing", " warning", " critical")
+		return "turn " + instance + pick(r, " passing", " passing", " warning", " critical", " critical", " silent")
 	case what == 6:
 		return fmt.Sprintf("check %s %s%s", host, check, pick(r, "", " service="+id, " service="+id))
 	case what == 7:
 		return fmt.Sprintf("check %s %s service=%s alias=%s", host, check, id, pick(r, "e1", "e2", "e3"))
 	}
 	return fmt.Sprintf("uncheck %s %s", host, check)
+}
+
+// definition draws the options of an instance. Its ID decides how it is checked. Of the
+// rest it has at most one, so two definitions mostly differ in one field.
+func (o *operator) definition(id string) string {
+	check := map[string]string{"e1": "every=2s", "e2": "every=1s failures=3 warnings=2 successes=2", "e3": "check=ttl every=4s"}[id]
+	return check + pick(o.randomScenario, "", "", "", " tag=blue", " tag=green", " address=1", " address=2", " meta=2", " weight=5", " notes=new")
 }

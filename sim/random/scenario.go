@@ -31,20 +31,34 @@ const (
 // The result is a text like any other scenario: it can be printed, shortened and
 // played again.
 func Scenario(focus Focus, seed uint64) *scenario.Scenario {
-	r := &randomScenario{rand: kernel.Stream(seed, "scenario "+focus.String()), focus: focus}
-	r.line("# Random faults of seed %d, aimed at %s.", seed, focus)
-	if focus == Access {
+	r := &randomScenario{rand: kernel.Stream(seed, "scenario "+focus.of(seed).String()), focus: focus.of(seed)}
+	r.line("# Random faults of seed %d, aimed at %s.", seed, r.focus)
+	switch own := kernel.Stream(seed, "calm "+r.focus.String()).IntN(3); {
+	case r.focus == Access:
 		r.access()
-		return r.parse()
-	}
-	if focus == Datacenters {
+	case r.focus == Datacenters:
 		r.datacenters()
-		return r.parse()
-	}
-	if focus == Long {
+	case r.focus == Routine:
+		r.routine()
+	case r.focus == Long:
 		r.longRun()
-		return r.parse()
+	case r.focus == Catalog && own == 0:
+		r.edits()
+	case r.focus == SWIM && own == 0:
+		r.turnover()
+	default:
+		r.storms(seed)
 	}
+	s, err := scenario.Parse(focus.scenario(), r.text.String())
+	if err != nil {
+		panic(err) // a bug right here
+	}
+	return s
+}
+
+// storms draws the usual run: twenty seconds of many faults at once, and the recovery.
+func (r *randomScenario) storms(seed uint64) {
+	focus := r.focus
 	if (focus == All || focus == Raft) && r.rand.IntN(8) == 0 {
 		r.startAtMark()
 	} else {
@@ -54,7 +68,9 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 	r.weather()
 	r.line("expect leader within 60s")
 	r.storm()
-	r.clients(seed)
+	if r.users(kernel.Stream(seed, "users "+focus.String())) {
+		r.clients(seed)
+	}
 	r.deletions(kernel.Stream(seed, "deletions "+focus.String()))
 	r.transactions(kernel.Stream(seed, "transactions "+focus.String()))
 	r.watchers(kernel.Stream(seed, "watchers "+focus.String()))
@@ -63,15 +79,6 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 	r.locks(kernel.Stream(seed, "locks "+focus.String()), kernel.Stream(seed, "holders "+focus.String()))
 	r.faults(seed)
 	r.recovery(seed)
-	return r.parse()
-}
-
-func (r *randomScenario) parse() *scenario.Scenario {
-	s, err := scenario.Parse(r.focus.scenario(), r.text.String())
-	if err != nil {
-		panic(err) // a bug right here
-	}
-	return s
 }
 
 // randomScenario is a scenario that is being generated.
@@ -81,6 +88,7 @@ type randomScenario struct {
 	servers int
 	agents  int
 	changes int    // changes of the members so far
+	alone   bool   // users restore backups, so there are no clients
 	drifts  bool   // clocks run at different speeds
 	drift   []int  // the drift of each server's clock in ppm, if drifts is set
 	knobs   string // the arguments of servers, but for expect
@@ -100,7 +108,7 @@ func (r *randomScenario) line(format string, args ...any) {
 
 // at adds a step at time t, unless the period of the faults is over then.
 func (r *randomScenario) at(t time.Duration, format string, args ...any) {
-	if t < faultsEnd {
+	if t < faultsEnd && !(r.alone && strings.HasPrefix(format, "clients")) {
 		r.timed = append(r.timed, timedLine{t.Round(time.Microsecond), fmt.Sprintf(format, args...)})
 	}
 }
@@ -136,7 +144,7 @@ func (r *randomScenario) server() string { return fmt.Sprintf("n%d", 1+r.rand.In
 // to found the cluster. That is drawn from the stream own.
 func (r *randomScenario) cluster(own *rand.Rand) {
 	r.servers = pick(r, 3, 3, 5)
-	if r.coin() {
+	if r.coin() || r.focus == Stores {
 		every := 5 + r.rand.IntN(100)
 		if every%3 == 0 && r.focus == Raft {
 			every = 2 + every/20 // so that one comes in the middle of everything
@@ -175,6 +183,24 @@ func (r *randomScenario) clients(seed uint64) {
 		size = fmt.Sprintf(" size=%d", 1<<(8+own.IntN(6))) // over several sectors of a disk, some
 	}
 	r.line("clients %d keys=%d think=%v%s", 1+r.rand.IntN(3), keys, time.Duration(think), size)
+}
+
+// users adds programs that send commands of every kind. It reports whether there may be
+// other clients, which a restore of the users' backups would confuse.
+func (r *randomScenario) users(own *rand.Rand) (others bool) {
+	switch {
+	case r.focus == Stores && own.IntN(2) == 0:
+		r.line("users 2 think=300ms restores=1")
+		r.alone = true
+	case r.focus == Stores:
+		r.line("users %d think=%dms", 1+own.IntN(3), 200*(1+own.IntN(2)))
+		if own.IntN(3) == 0 {
+			r.at(kernel.Uniform(own, faultsBegin, 10*time.Second), "flood")
+		}
+	case r.focus != SWIM && own.IntN(6) == 0:
+		r.line("users 1 think=500ms")
+	}
+	return !r.alone
 }
 
 // deletions adds a client that deletes trees of keys, and single keys on a
@@ -249,9 +275,12 @@ func (r *randomScenario) recovery(seed uint64) {
 	r.line("progress")
 	if strings.Contains(r.text.String(), "fire ") {
 		r.line("fire last")
+		r.line("fire other") // often with the same Lamport time
 	}
 	if text := r.text.String(); strings.Contains(text, "demote") || strings.Contains(text, "catalog-deregister a") {
 		r.line("quiet 150s") // a removed agent may stay removed for up to two minutes
+	} else if strings.Contains(text, "joins all") || strings.Contains(text, "leave ") || strings.Contains(text, "move n") {
+		r.line("quiet 90s") // for the leader to bring the voters into line
 	} else {
 		r.line("quiet 30s")
 	}

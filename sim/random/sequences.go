@@ -35,6 +35,7 @@ var sequences = []sequence{
 	{[]Focus{Raft}, (*randomScenario).tailsDiffer, false},
 	{[]Focus{KV, Locks}, (*randomScenario).leadersPause, false},
 	{[]Focus{Raft, KV}, (*randomScenario).partsComeTwice, true},
+	{[]Focus{Raft, KV, Locks}, (*randomScenario).calmTransfers, false},
 	{[]Focus{Raft, Catalog}, (*randomScenario).emptyMachineComesBack, false},
 }
 
@@ -43,7 +44,7 @@ var sequences = []sequence{
 func (r *randomScenario) sequences() {
 	var fit []sequence
 	for _, p := range sequences {
-		aimed := r.focus == All || slices.Contains(p.aims, r.focus)
+		aimed := r.focus == All || r.focus == Stores && slices.Contains(p.aims, KV) || slices.Contains(p.aims, r.focus)
 		if aimed && (!p.snapshots || strings.Contains(r.knobs, "snapshot=")) {
 			fit = append(fit, p)
 		}
@@ -267,6 +268,20 @@ func (r *randomScenario) officeIsHandedOver(t time.Duration) time.Duration {
 	r.at(t, "heal")
 	r.at(t, "restart all")
 	return t + r.between(10*time.Millisecond, time.Second)
+}
+
+// calmTransfers moves the leadership while nothing else fails, some times to a server
+// that cannot take it. Then no other fault hides a request that was forgotten.
+func (r *randomScenario) calmTransfers(t time.Duration) time.Duration {
+	for range 2 + r.rand.IntN(4) {
+		n := r.server()
+		if r.coin() {
+			r.at(t, "pause %s for %v", n, r.between(300*time.Millisecond, time.Second))
+		}
+		r.at(t, "transfer %s", n)
+		t += r.between(100*time.Millisecond, 2*time.Second)
+	}
+	return t + 8*time.Second
 }
 
 // heirWrites lets leaders hand over without learning that it worked. As soon as

@@ -21,6 +21,7 @@ type Search struct {
 	Twice       bool          // play each run again and compare
 	KeepGoing   bool          // a failure does not end the search
 	Workers     int           // how many runs at once; 0: one for each core
+	Program     string        // see world.Options
 	Progress    io.Writer     // shows how far the search is; or nil
 
 	seen       int // number of runs so far
@@ -76,7 +77,7 @@ type played struct {
 func (s *Search) play(seed uint64) played {
 	p := played{seed: seed}
 	scenario := random.Scenario(s.Focus, seed)
-	if p.result, p.err = world.Play(scenario, world.Options{Seed: seed}); p.err != nil {
+	if p.result, p.err = world.Play(scenario, world.Options{Program: s.Program, Seed: seed}); p.err != nil {
 		p.err = fmt.Errorf("seed %d: %w", seed, p.err)
 	} else if s.Twice {
 		again, err := world.Play(scenario, world.Options{Seed: seed})

@@ -10,6 +10,7 @@ import (
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/raft/wal"
+	"praetor/sim/check"
 	"praetor/sim/disk"
 	"praetor/sim/fault"
 	"praetor/sim/kernel"
@@ -22,14 +23,15 @@ const segmentSize = 16 << 10
 // wal, on the simulated disk. As in the real driver, jobs that come during a
 // sync wait, and the next sync makes all their writes durable at once.
 type storage struct {
-	proc     *process
-	wal      *wal.WAL
-	queue    []job
-	spare    []job // memory for the queue
-	busy     bool
-	incoming *wal.SnapshotWriter // writes the leader's snapshot, until that is complete
-	outgoing *wal.Outgoing
-	delay    time.Duration // total delay of the disk's operations so far
+	proc      *process
+	wal       *wal.WAL
+	queue     []job
+	spare     []job // memory for the queue
+	busy      bool
+	installed bool                // a write that is not confirmed yet puts the leader's snapshot to use
+	incoming  *wal.SnapshotWriter // writes the leader's snapshot, until that is complete
+	outgoing  *wal.Outgoing
+	delay     time.Duration // total delay of the disk's operations so far
 }
 
 // job is a write that the core asks for, or another operation that must keep its
@@ -50,17 +52,21 @@ func openStorage(p *process) (*storage, raft.Stored, *state.View, error) {
 	for _, r := range w.Repairs() {
 		p.host.world.say(p.host.name, "disk: %s", r)
 	}
-	s := &storage{proc: p, wal: w, outgoing: wal.NewOutgoing(w)}
+	view, err := loadSnapshot(w)
+	return &storage{proc: p, wal: w, outgoing: wal.NewOutgoing(w)}, stored, view, err
+}
+
+// loadSnapshot returns the state in the log's snapshot, or nil if there is none.
+func loadSnapshot(w *wal.WAL) (*state.View, error) {
 	_, src, err := w.OpenSnapshot()
 	if errors.Is(err, wal.ErrNoSnapshot) {
-		return s, stored, nil, nil
+		return nil, nil
 	}
 	if err != nil {
-		return nil, raft.Stored{}, nil, err
+		return nil, err
 	}
 	defer src.Close()
-	view, err := state.LoadView(src)
-	return s, stored, view, err
+	return state.LoadView(src)
 }
 
 // carryOut queues the disk operations that the core asks for, in the right order.
@@ -105,6 +111,7 @@ func (s *storage) work(jobs []job) error {
 		var err error
 		if j.write != nil {
 			err, last = s.wal.Append(*j.write), j.write.ID
+			s.installed = s.installed || j.write.Snapshot != nil
 		} else {
 			err = j.do()
 		}
@@ -133,6 +140,10 @@ func (s *storage) sync(last raft.WriteID) {
 	s.busy = false
 	s.next()
 	w.check.Persisted(s.proc, last)
+	if s.installed {
+		s.installed = false
+		s.proc.host.rehearse(2, "it had confirmed the leader's snapshot")
+	}
 	s.proc.server.Persisted(s.proc.now(), last)
 	s.proc.carryOut()
 }
@@ -214,6 +225,12 @@ var kindOn = map[fault.Kind]disk.FaultKind{
 // The disk calls it before each operation.
 func (h *host) strike(op disk.Op) disk.Fault {
 	f := &h.faults
+	switch op.Kind {
+	case disk.OpSyncDir, disk.OpRename, disk.OpRemove:
+		h.rehearse(16, op)
+	case disk.OpSync:
+		h.rehearse(512, op)
+	}
 	isSync := disk.FailedSync.AppliesTo(op.Kind)
 	if f.fails() {
 		if isSync {
@@ -234,6 +251,25 @@ func (h *host) strike(op disk.Op) disk.Fault {
 		}
 	}
 	return disk.Fault{}
+}
+
+// rehearse asks, in one case of so many, what would happen if the power failed at this
+// moment: it opens the log on a copy of the disk. Real crashes are too rare to hit each
+// of the short moments at which files are made, renamed and removed.
+func (h *host) rehearse(oneIn int, moment any) {
+	if h.proc == nil || h.faults.rotten != nil || h.rehearsals.IntN(oneIn) > 0 {
+		return
+	}
+	log, stored, err := wal.Open(h.disk.Crashed(h.rehearsals), wal.Options{SegmentSize: segmentSize})
+	if err == nil {
+		_, err = loadSnapshot(log)
+	}
+	switch {
+	case err != nil:
+		h.world.Fail(ruleStarts, []string{h.name}, "had the power failed now (%v): %v", moment, err)
+	case !h.world.check.MayStart(h, stored):
+		h.world.Fail(check.RuleSynced, []string{h.name}, "had the power failed now (%v), it might find only that %s", moment, describe(stored))
+	}
 }
 
 // fails reports whether power has failed, or fails before this operation.

@@ -264,8 +264,15 @@ func (x *exchange) serve(p *process) {
 	w.trace.message(w.now, x.from.host, x.to, x.ask.Data, x.text("asks"))
 	port := x.ask.To.Port()
 	from := netip.AddrPortFrom(x.from.host.gossip.Addr(), port)
-	p.hears(check.Exchange, from, port, nil)
+	heard := x.ask.Data
+	if x.hurt || !swim.IsState(heard) {
+		heard = nil
+	}
+	p.hears(check.Exchange, from, port, heard)
 	reply, err := p.pool(port).StreamRequest(p.now(), from, x.ask.Data)
+	if port == portGossip {
+		w.check.Claims.Replies(p, reply)
+	}
 	p.carryOut()
 	if x.hurt {
 		if err == nil {

@@ -49,6 +49,7 @@ type host struct {
 	backup           *disk.Disk // an older copy, or nil
 	storage          storageProfile
 	faults           diskFaults
+	rehearsals       *rand.Rand    // see rehearse
 	proc             *process      // nil while the agent is down
 	life             int           // how often the agent was started
 	left             bool          // its agent has left; only a step starts it again
@@ -117,6 +118,7 @@ func (w *world) addHost(name string, s spec) *host {
 	}
 	h.saved = newRegistrations()
 	h.faults.streams.name = "disk " + name
+	h.rehearsals = kernel.Stream(w.seed, "rehearsals "+name)
 	h.format()
 	h.rand, h.maintained = kernel.Stream(w.seed, "apps "+name), map[string]bool{}
 	w.hosts, w.observed = append(w.hosts, h), append(w.observed, h)
@@ -363,9 +365,10 @@ func reseal(msg []byte) {
 // for the agent's settings raft_multiplier and gossip_lan, which may differ
 // between agents.
 type timing struct {
-	multiplier int        // of the election timeout; 0: 1
-	gossip     int        // probes and their timeouts are so many times faster; 0: 1
-	cause      *injection // the step that set it, or nil
+	multiplier int           // of the election timeout; 0: 1
+	gossip     int           // probes and their timeouts are so many times faster; 0: 1
+	reap       time.Duration // after which a member that is gone is forgotten; 0: as usual
+	cause      *injection    // the step that set it, or nil
 }
 
 // hurry sets the intervals of an agent's gossip. It returns how many times faster
@@ -396,11 +399,12 @@ func (p *player) setTiming(st scenario.Step) error {
 	}
 	n, err := st.Number("multiplier")
 	gossip, wrong := st.Number("gossip")
-	if cmp.Or(err, wrong) != nil || n+gossip < 1 || n < 0 || n > 10 || gossip < 0 || gossip > 10 {
+	reap, bad := st.Duration("reap", 0)
+	if cmp.Or(err, wrong, bad) != nil || n+gossip < 1 && reap <= 0 || n < 0 || n > 10 || gossip < 0 || gossip > 10 {
 		return fmt.Errorf("it is: %s", st.Usage())
 	}
 	for _, h := range hs {
-		h.timing = timing{n, gossip, p.injectIf(n > 1 || gossip > 1, fault.Timing)}
+		h.timing = timing{n, gossip, reap, p.injectIf(n > 1 || gossip > 1, fault.Timing)}
 	}
 	return nil
 }

@@ -36,6 +36,10 @@ type keeper struct {
 // callTimeout bounds one call to the servers, as in the real agent.
 const callTimeout = 15 * time.Second
 
+// outputDelay is how long a new output of a check may wait. The real agent waits for
+// minutes, which few runs last.
+const outputDelay = 10 * time.Second
+
 // newKeeper returns the keeper of a process. It restores the services and checks
 // that earlier processes saved on the host.
 func newKeeper(p *process) (*keeper, error) {
@@ -52,7 +56,8 @@ func newKeeper(p *process) (*keeper, error) {
 			ID: string(h.id), Node: h.name, Address: ip, Datacenter: h.datacenter(),
 			TaggedAddresses: map[string]string{"lan": ip, "wan": ip},
 		},
-		Rand: kernel.Stream(h.world.seed, fmt.Sprintf("keeper %s %d", h.name, p.life)),
+		OutputDelay: outputDelay,
+		Rand:        kernel.Stream(h.world.seed, fmt.Sprintf("keeper %s %d", h.name, p.life)),
 	})
 	return k, h.saved.restore(p.now(), k.state)
 }
@@ -92,6 +97,7 @@ func (k *keeper) carryOut() {
 		k.proc.host.world.check.Services.Calls(k.proc, c)
 		k.call(c)
 	}
+	k.proc.host.world.check.Registry.Changed(k.proc)
 	k.due = k.state.Deadline()
 	k.proc.arm()
 }
@@ -116,7 +122,8 @@ func (k *keeper) start(c local.Check) {
 				a.told()
 			}
 			k.change(func(now time.Duration, s *local.State) error {
-				return s.SetCheck(now, c.ID, a.status, "found it "+a.status)
+				h.world.check.Registry.Result(k.proc, c.ID, a.status)
+				return s.SetCheck(now, c.ID, a.status, a.output("found it "))
 			})
 		}
 		k.proc.later(c.Probe.Interval, look)
@@ -133,6 +140,7 @@ func (k *keeper) call(c local.Call) {
 		}
 		ended = true
 		k.change(func(now time.Duration, s *local.State) error {
+			k.proc.host.world.check.Registry.Answered(k.proc, c, v, err)
 			if c.Kind == local.Fetch {
 				s.Fetched(now, c.ID, v, err)
 			} else {

@@ -70,6 +70,9 @@ func (r *resolution) attempt() {
 		for i := range places {
 			places[i].Node = r.proc.host.world.nodeOf(places[i].Node)
 		}
+		if f := r.known["service "+r.service]; f.err != nil && err == nil {
+			r.proc.host.world.Fail(check.RuleDNSCatalog, []string{r.proc.host.name}, "%s: the catalog could not be read (%v), and DNS does not say so", r.service, f.err)
+		}
 		slices.SortFunc(places, check.ComparePlaces)
 		r.done(check.Answer{Places: places, Err: err})
 	}

@@ -47,6 +47,7 @@ func (h *host) Num() int                { return h.num }
 func (h *host) ID() raft.NodeID         { return h.id }
 func (h *host) Group() int              { return h.group }
 func (h *host) Pool() int               { return h.pool }
+func (h *host) SnapshotEvery() int      { return h.spec.snapshot }
 func (h *host) Starts() int             { return h.life }
 func (h *host) Changed() time.Duration  { return h.changed }
 func (h *host) Leaving() bool           { return h.leaving }
@@ -101,6 +102,8 @@ func (p *process) Abroad(name string) (swim.Member, bool) { return p.wan.core.Me
 func (p *process) Members() []swim.Member                 { return p.core.Members() }
 func (p *process) LiveMembers() int                       { return p.core.Alive() }
 func (p *process) GossipStats() swim.Stats                { return p.core.Stats() }
+func (p *process) Gossip() *swim.Config                   { return &p.gossip }
+func (p *process) Ticks() bool                            { return p.ticking }
 func (p *process) Services() []local.ServiceState         { return p.keeper.state.Services() }
 func (p *process) Checks() []local.CheckState             { return p.keeper.state.Checks() }
 func (p *process) Later(d time.Duration, do func())       { p.later(d, do) }

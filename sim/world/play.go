@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,6 +23,7 @@ var ruleSense = check.NewRule("the scenario makes sense", "the scenario",
 
 // Options say how to play a scenario.
 type Options struct {
+	Program string // the command that starts the simulator, for the line that repeats a failure; "": InRepository
 	Seed    uint64
 	Out     io.Writer // takes the trace; nil: none
 	Verbose bool      // the trace shows each message between servers
@@ -70,13 +72,16 @@ type player struct {
 	done     *[]time.Duration // collects when each step ended; or nil
 }
 
+// InRepository is the command that starts the simulator in the root of the repository.
+const InRepository = "go run ./cmd/sim"
+
 // Play plays a scenario. It returns an error if the scenario itself is wrong.
 // If the run breaks a rule, Result.Failure says which one.
 func Play(s *scenario.Scenario, o Options) (Result, error) {
 	if err := vet(s); err != nil {
 		return Result{}, err
 	}
-	replay := fmt.Sprintf("go run ./cmd/sim run %s -seed %d", s.Name, o.Seed)
+	replay := fmt.Sprintf("%s run %s -seed %d", cmp.Or(o.Program, InRepository), s.Name, o.Seed)
 	p := &player{world: newWorld(o.Seed, replay, o.Out, o.Verbose), scenario: s, done: o.Done}
 	p.world.sabotage, p.requests = o.sabotage, o.Requests
 	if o.Tamper != nil {
@@ -109,6 +114,9 @@ func (p *player) play() error {
 			return nil
 		}
 		err := p.do(st)
+		if st.Verb == "restart" && st.At == 0 { // the next step may count on it
+			p.runUntil(p.now+patience, func() bool { return !slices.ContainsFunc(p.hosts, func(h *host) bool { return h.again }) })
+		}
 		if p.done != nil {
 			*p.done = append(*p.done, p.now)
 		}

@@ -1,6 +1,7 @@
 package world
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -31,6 +32,7 @@ type process struct {
 	clock  clock
 	hurry  int  // how many times faster than usual its gossip is; 0: as usual
 	cpu    *cpu // nil: handling an event takes no time
+	gossip swim.Config
 	core   core
 	server *server.Server // the same core if the agent is a server; else nil
 	store  *storage       // of a server; nil on a client agent
@@ -44,6 +46,7 @@ type process struct {
 	watches  []*watch
 	joining  joining
 	tickedAt time.Duration  // the world's time of the last tick
+	ticking  bool           // the core handles a deadline
 	ticks    int            // number of ticks at that time
 	reported *server.Status // the status that was last compared by noteChanges
 }
@@ -153,6 +156,8 @@ func (p *process) gossipConfig() swim.Config {
 		c.Label = p.host.datacenter()
 	}
 	p.hurry = p.host.timing.hurry(&c)
+	c.ReapAfter = cmp.Or(p.host.timing.reap, c.ReapAfter)
+	p.gossip = c
 	return c
 }
 
@@ -235,6 +240,7 @@ func (p *process) carryOut() {
 	}
 	p.wan.carryOut(e.Events)
 	w.check.Gossiped(p, e.Packets)
+	p.ticking = false
 	if len(e.Events) > 0 {
 		ms := p.core.Members()
 		p.remember(ms)
@@ -313,6 +319,7 @@ func (p *process) tick() {
 	if p.core.Deadline() <= now {
 		p.host.world.check.Gossips(p, check.Time, netip.AddrPort{}, nil)
 		p.core.Tick(now)
+		p.ticking = true
 		p.carryOut()
 		p.host.world.check.Ticked(p, now)
 	}
@@ -368,7 +375,11 @@ func (p *process) ask(done func(server.Answer), do func(server.RequestID)) {
 func (p *process) read(mode state.ReadMode, done func(server.Answer)) {
 	p.nextID++
 	id := p.nextID
-	p.waiting[id] = done
+	judge := p.host.world.check.Barriers.Begun(p, mode)
+	p.waiting[id] = func(a server.Answer) {
+		judge(a.Err)
+		done(a)
+	}
 	p.turn(func() {
 		if p.host.world.sabotage.staleReads || mode == state.Stale || mode == state.Default && p.server.Current(p.now()) {
 			p.answer([]server.Answer{{ID: id}})

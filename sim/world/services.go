@@ -3,6 +3,7 @@ package world
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"praetor/catalog"
@@ -198,6 +199,7 @@ type app struct {
 	since  time.Duration // status and silent are as they are
 	beats  int           // how often it began to report at intervals
 	well   time.Duration // when its agent was last told that it is not critical
+	turns  int           // how often somebody has set its health, also to the same
 	known  time.Duration // when it was registered with the agent; 0: it is not
 }
 
@@ -246,7 +248,10 @@ func (h *host) register(def local.Service) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	err = h.proc.keeper.change(func(now time.Duration, s *local.State) error { return s.AddService(now, def, false) })
+	err = h.proc.keeper.change(func(now time.Duration, s *local.State) error {
+		h.world.check.Registry.Registers(h.proc, def)
+		return s.AddService(now, def, false)
+	})
 	if err == nil {
 		err = h.saved.put("service "+def.Spec.ID, b)
 	}
@@ -320,9 +325,12 @@ func (a *app) turn(status string) {
 	if a.silent = status == silent; !a.silent {
 		a.status = status
 	}
-	a.since = a.host.world.now
+	a.since, a.turns = a.host.world.now, a.turns+1
 	a.report()
 }
+
+// output returns what a check of the instance prints. It changes with each turn.
+func (a *app) output(words string) string { return words + a.status + strings.Repeat(".", a.turns%5) }
 
 // report tells a TTL check how the instance is, now and then at half the TTL.
 func (a *app) report() {
@@ -340,7 +348,8 @@ func (a *app) report() {
 		if p := a.host.proc; p != nil { // else: the agent does not listen
 			a.told()
 			p.keeper.change(func(now time.Duration, s *local.State) error {
-				return s.Report(now, c.ID, a.status, "it says that it is "+a.status)
+				a.host.world.check.Registry.Result(p, c.ID, a.status)
+				return s.Report(now, c.ID, a.status, a.output("it says that it is "))
 			})
 		}
 		a.host.world.after(c.Probe.TTL/2, beat)

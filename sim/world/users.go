@@ -60,6 +60,12 @@ func (u *user) next() {
 	via := live[u.rand.IntN(len(live))]
 	if u.restores && u.rand.IntN(20) == 0 {
 		u.saveOrRestore(via)
+		return
+	}
+	if v := via.proc.server.View(); u.rand.IntN(20) == 0 { // what the model leaves to the comparison of servers
+		config := v.AutopilotConfig()
+		config.MaxTrailingLogs = 250 + u.rand.Uint64N(3)
+		via.proc.submit(state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Answer) {})
 	}
 	for n := 1 + u.rand.IntN(4); n > 0 && via.proc != nil; n-- {
 		p := via.proc
@@ -93,6 +99,21 @@ func (u *user) saveOrRestore(via *host) {
 	p.check.Restores([]*history.Op{op}, commands[len(commands)-1])
 	p.say(u.name, "restores its backup")
 	p.send(via, &restore{writes: []*history.Op{op}}, commands)
+}
+
+// flood writes so many keys that the store treats their deletion in another way.
+func (p *player) flood(scenario.Step) error {
+	live := p.liveIn(p.group)
+	if len(live) == 0 {
+		p.say("--", "flood does nothing: no server runs")
+		return nil
+	}
+	for _, c := range model.Flood() {
+		if via := live[0].proc; via != nil {
+			via.submit(c.Encode(), func(server.Answer) {})
+		}
+	}
+	return nil
 }
 
 // commanded is the end of a user's command, for the trace.

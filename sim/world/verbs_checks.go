@@ -2,14 +2,16 @@ package world
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"praetor/catalog"
 	"praetor/internal/agent/services/local"
+	"praetor/internal/state"
 	"praetor/sim/scenario"
 )
 
-// This file has the checks that a step registers apart from a service's definition.
+// This file has the steps that change checks and definitions apart from a registration.
 
 // addCheck registers a check with the agents of some hosts. It is an alias, or a TTL
 // check that passes for longer than any run lasts.
@@ -55,6 +57,61 @@ func (p *player) removeCheck(st scenario.Step) error {
 		h.checksChanged()
 		err := h.proc.keeper.change(func(now time.Duration, s *local.State) error { return s.RemoveCheck(now, id) })
 		return true, errors.Join(err, h.saved.remove("check "+id))
+	})
+}
+
+// reload lets agents replace the services of their files. What was registered over the
+// API must stay.
+func (p *player) reload(st scenario.Step) error {
+	n, err := st.Number("services")
+	if err != nil {
+		return err
+	}
+	var files []local.Service
+	for i := range n {
+		files = append(files, local.Service{
+			Spec:   catalog.Service{Service: "filed", ID: fmt.Sprint("filed", i+1), Port: 7000 + i},
+			Checks: []local.Check{{Status: catalog.Passing, Probe: local.Probe{Kind: local.KindTTL, TTL: 1000 * time.Hour}}},
+		})
+	}
+	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
+		if h.proc == nil {
+			return false, nil
+		}
+		defer p.check.Services.Reloads(h.proc, n)()
+		return true, h.proc.keeper.change(func(now time.Duration, s *local.State) error { return errors.Join(s.Replace(now, files, nil)...) })
+	})
+}
+
+// tamper changes one field of something that an agent has put into the catalog.
+// Anti-entropy must find that, and put it back.
+func (p *player) tamper(st scenario.Step) error {
+	r := p.draw("tamper", st)
+	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
+		if h.proc == nil || len(h.proc.Checks()) == 0 {
+			return false, nil
+		}
+		checks, services := h.proc.Checks(), h.proc.Services()
+		k := checks[r.IntN(len(checks))].Check
+		reg := catalog.Registration{Node: catalog.Node{Node: h.name}, SkipNodeUpdate: true, Checks: []catalog.Check{k}}
+		c := &reg.Checks[0]
+		edits := []func(){
+			func() {
+				c.Status = map[bool]string{true: catalog.Warning, false: catalog.Passing}[c.Status == catalog.Passing]
+			},
+			func() { c.Name += "?" }, func() { c.Notes += "?" }, func() { c.Output += "?" },
+			func() { c.Interval = "7s" }, func() { c.CheckID += "?" }, func() { c.ServiceID = "" },
+		}
+		if len(services) > 0 {
+			s := &services[r.IntN(len(services))].Service
+			reg.Service = s
+			edits = append(edits,
+				func() { s.Port += 100 }, func() { s.Tags = append(s.Tags, "?") }, func() { s.Address = h.serviceAddress(9) }, func() { s.ID, s.Port = s.ID+"?", s.Port+200 },
+				func() { s.Meta = map[string]string{"by": "hand"} }, func() { s.Weights.Warning++ }, func() { s.EnableTagOverride = true })
+		}
+		edits[r.IntN(len(edits))]()
+		p.disturbed = p.now
+		return true, p.writeCatalog(st, state.RegisterCommand(reg))
 	})
 }
 

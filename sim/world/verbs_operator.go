@@ -37,6 +37,7 @@ func (p *process) leave() {
 			w.say(p.host.name, "stays: %s", cmp.Or(a.Result.Err, fmt.Sprint(a.Err)))
 			return
 		}
+		w.check.Withdrawn(p)
 		p.later(0, p.goodbye)
 	}, func(id server.RequestID) { p.server.Withdraw(p.now(), id, server.LeavePatience) })
 }
@@ -63,7 +64,7 @@ func (p *player) forceLeave(st scenario.Step) error {
 			continue
 		}
 		d.fire()
-		if err := live[0].proc.core.ForceLeave(live[0].proc.now(), h.name, false); err != nil {
+		if err := live[0].proc.core.ForceLeave(live[0].proc.now(), h.name, st.Named["prune"] == "1"); err != nil {
 			p.say("operator", "cannot make %s leave: %v", h.name, err)
 			continue
 		}

@@ -46,11 +46,17 @@ func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
 	if tag, ok := st.Named["tag"]; ok {
 		d.Spec.Tags = []string{tag}
 	}
+	if meta, ok := st.Named["meta"]; ok {
+		d.Spec.Meta = map[string]string{"version": meta}
+	}
+	if d.Spec.Weights.Passing, err = st.Number("weight"); err != nil {
+		return d, err
+	}
 	every, err := st.Duration("every", 10*time.Second)
 	if err != nil {
 		return d, err
 	}
-	c := local.Check{}
+	c := local.Check{Notes: st.Named["notes"]}
 	switch st.Named["check"] {
 	case "", "http":
 		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: every, Timeout: every}
@@ -65,6 +71,9 @@ func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
 		return d, err
 	}
 	if c.Policy.FailuresBeforeCritical, err = st.Number("failures"); err != nil {
+		return d, err
+	}
+	if c.Policy.FailuresBeforeWarning, err = st.Number("warnings"); err != nil {
 		return d, err
 	}
 	if c.Policy.SuccessBeforePassing, err = st.Number("successes"); err != nil {
@@ -348,7 +357,9 @@ func (p *player) fire(st scenario.Step) error {
 		return err // nobody is there to ask
 	}
 	h := hs[p.draw("fire", st).IntN(len(hs))]
-	e, err := h.proc.core.Fire(h.proc.now(), swim.UserEvent{Name: st.Args[0]})
+	e, err := h.proc.core.Fire(h.proc.now(), swim.UserEvent{
+		Name: st.Args[0], Payload: []byte(h.name), Filter: swim.EventFilter{Node: "n", Service: "s", Tag: "t"},
+	})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,220 @@
+package random
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// routine draws what an operator does with a healthy cluster, one chore after the other.
+// No other fault can excuse a delay, so each chore says exactly what must come of it.
+func (r *randomScenario) routine() {
+	n := pick(r, 1, 3, 3, 3, 4, 5)
+	c := &cluster{randomScenario: r}
+	for i := range n {
+		c.names, c.ids = append(c.names, fmt.Sprintf("n%d", i+1)), append(c.ids, fmt.Sprintf("n%d", i+1))
+	}
+	r.servers, r.knobs = n, pick(r, "", " snapshot=10", " snapshot=40")
+	r.line("servers %d%s", n, r.knobs)
+	r.line("agents 2")
+	r.line("network delay=%dms jitter=%dms", r.rand.IntN(3), 1+r.rand.IntN(3))
+	r.line("expect members %d alive", n+2)
+	r.line("expect health a1 passing")
+	r.line("expect health a2 passing")
+	r.line("clients 2 keys=3 think=%dms", pick(r, 100, 500))
+	r.line(pick(r, "lockers 2 think=500ms ttl=6s", "users 1 think=1s", "services 3 flip=5s"))
+	for c.chores = 1; c.chores <= 4; c.chores++ {
+		if len(c.names) < 3 {
+			c.grow()
+		} else {
+			pick(r, c.handOver, c.restart, c.move, c.loseDisk, c.replace, c.grow, c.shrink, c.shrinkAfterLoss, c.removeByHand,
+				c.hangDisk, c.suspend, c.blackout, c.agentLeaves, c.announce)()
+		}
+		r.line("expect voters %s within 90s", strings.Join(slices.Sorted(slices.Values(c.ids)), ","))
+		r.line("expect members %d alive within 90s", len(c.names)+2)
+		r.line("wait 1s")
+		r.line("put chore done%d via %s within 1s", c.chores, c.any())
+		r.line("get chore value=done%d mode=%s via %s within 1s", c.chores, pick(r, "default", "consistent"), c.any())
+	}
+	r.line("quiet 90s")
+}
+
+// cluster is the servers that vote between two chores.
+type cluster struct {
+	*randomScenario
+	names, ids []string
+	chores     int // the number of the one that is being drawn
+}
+
+func (c *cluster) any() string { return pick(c.randomScenario, c.names...) }
+
+// other draws a server other than that one.
+func (c *cluster) other(than string) string {
+	return pick(c.randomScenario, slices.DeleteFunc(slices.Clone(c.names), func(n string) bool { return n == than })...)
+}
+
+// leader makes some server the leader, and returns it.
+func (c *cluster) leader() string {
+	n := c.any()
+	c.line("transfer %s", n)
+	c.line("expect leader %s within 2s", n)
+	return n
+}
+
+func (c *cluster) drop(name string) {
+	i := slices.Index(c.names, name)
+	c.names, c.ids = slices.Delete(c.names, i, i+1), slices.Delete(c.ids, i, i+1)
+}
+
+func (c *cluster) pause(longest time.Duration) {
+	c.line("wait %v", c.between(10*time.Millisecond, longest))
+}
+
+// handOver moves the leadership while writes arrive. None of them may be forgotten.
+func (c *cluster) handOver() {
+	from := c.leader()
+	c.line("transfer %s", c.other(from))
+	for i := range 4 {
+		c.line("wait %v", c.between(100*time.Microsecond, 2*time.Millisecond))
+		c.line("put during %d.%d via %s outcome=any nowait=1", c.chores, i, pick(c.randomScenario, from, c.any()))
+	}
+	c.line("expect leader other within 2s")
+	c.line("wait 8s")
+}
+
+func (c *cluster) restart() {
+	for _, n := range c.names {
+		c.line("resign %s", n)
+		c.line("restart %s", n)
+		c.line("expect leader within 2s")
+		c.line("wait 1s")
+	}
+}
+
+func (c *cluster) move() {
+	n := c.any()
+	c.line("kill %s", n)
+	c.pause(15 * time.Second)
+	c.line("move %s", n)
+	c.line("restart %s", n)
+	c.line("expect members %d alive within 60s", len(c.names)+2)
+	c.line("put moved %d via %s outcome=any", c.chores, n)
+}
+
+// loseDisk starts a server with an empty disk or an old one, and lets others campaign
+// before it has its log back.
+func (c *cluster) loseDisk() {
+	leader := c.leader()
+	n := c.other(leader)
+	c.line("backup %s", n)
+	c.line("wait 1s")
+	c.line("crash %s", n)
+	c.line("%s %s", pick(c.randomScenario, "wipe", "wipe", "rewind"), n)
+	c.line("restart %s", n)
+	if c.coin() {
+		c.line(`when %s follows, after %v: bounce %s`, n, c.between(100*time.Microsecond, 5*time.Millisecond), pick(c.randomScenario, n, leader))
+	}
+	c.line("wait 5s")
+}
+
+func (c *cluster) replace() {
+	n := c.any()
+	i := slices.Index(c.names, n)
+	if c.ids[i] != n {
+		return // once is enough
+	}
+	c.line("crash %s", n)
+	c.line("replace %s", n)
+	if c.coin() {
+		c.line("move %s", n)
+	}
+	c.pause(15 * time.Second)
+	c.line("restart %s", n)
+	c.ids[i] = n + "-1"
+}
+
+func (c *cluster) grow() {
+	c.servers++
+	n := fmt.Sprintf("n%d", c.servers)
+	c.line("server %s joins %s%s", n, strings.Join(c.names, ","), c.knobs)
+	c.names, c.ids = append(c.names, n), append(c.ids, n)
+}
+
+func (c *cluster) shrink() {
+	n := c.any()
+	c.line("leave %s", n)
+	c.line("expect down %s within 20s", n)
+	c.drop(n)
+}
+
+// shrinkAfterLoss lets a server leave while another has failed. If the rest is no quorum
+// without the two, the failed one must go first.
+func (c *cluster) shrinkAfterLoss() {
+	failed := c.any()
+	n := c.other(failed)
+	c.line("crash %s", failed)
+	c.line("expect health %s critical within 60s", failed)
+	c.line("leave %s", n)
+	c.line("expect down %s within 20s", n)
+	c.line("put lost %d via %s", c.chores, pick(c.randomScenario, "a1", "a2"))
+	c.line("restart %s", failed)
+	c.drop(n)
+}
+
+// removeByHand takes a server out that goes on running. It stays out for a while.
+func (c *cluster) removeByHand() {
+	n := c.any()
+	rest := slices.Delete(slices.Clone(c.ids), slices.Index(c.names, n), slices.Index(c.names, n)+1)
+	slices.Sort(rest)
+	c.line("demote %s", n)
+	c.line("expect voters %s within 3s", strings.Join(rest, ","))
+	c.line("expect voters %s for 10s", strings.Join(rest, ","))
+}
+
+func (c *cluster) hangDisk() {
+	n := c.leader()
+	c.line("disk %s sync=8s", n)
+	c.line("put hangs %d via %s outcome=any nowait=1", c.chores, n)
+	c.line("expect leader other within 5s")
+	c.line("disk %s sync=200us", n)
+	c.line("wait 17s")
+}
+
+func (c *cluster) suspend() {
+	n := c.leader()
+	c.line("pause %s for 3s clock=set", n)
+	c.line("expect leader other within 2s")
+	c.line("wait 3s")
+}
+
+// blackout cuts all power. One agent stays down: its node must not vanish.
+func (c *cluster) blackout() {
+	all := strings.Join(c.names, ",")
+	c.line("crash %s,a1,a2", all)
+	c.pause(5 * time.Second)
+	c.line("restart %s,a2", all)
+	c.line("expect health a1 critical within 60s")
+	c.line("expect node a1 for %ds", pick(c.randomScenario, 1, 70))
+	c.line("restart a1")
+	c.line("expect health a1 passing within 60s")
+}
+
+// agentLeaves takes an agent away under a session that only time may end.
+func (c *cluster) agentLeaves() {
+	c.line("session held%d on=a1 ttl=10s checks=none via %s", c.chores, c.any())
+	c.line("leave a1")
+	c.line("wait 1s")
+	c.line("expect session held%d for 8s", c.chores)
+	c.line("expect no node a1 within 20s")
+	c.line("restart a1")
+	c.line("expect health a1 passing within 60s")
+}
+
+// announce fires user events at several agents at once.
+func (c *cluster) announce() {
+	for i := range 4 {
+		c.line("fire e%d.%d", c.chores, i)
+	}
+	c.line("wait 11s")
+}
