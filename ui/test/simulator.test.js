@@ -1,5 +1,6 @@
 // The site that "sim web -o" writes, in a real browser, below a path of a plain file server.
 // $SITE is its folder, and $SIM the simulator for this machine. Times are printed, never judged.
+// $LOADS says how often each link is timed.
 
 import assert from 'node:assert/strict'
 import {spawnSync} from 'node:child_process'
@@ -8,6 +9,7 @@ import {readFile, readdir, writeFile} from 'node:fs/promises'
 import {createServer} from 'node:http'
 import {extname, join} from 'node:path'
 import {after, before, test} from 'node:test'
+import {gunzipSync} from 'node:zlib'
 import {assertAccessible, launch, newTab} from './chromium.js'
 
 const {SITE, SIM} = process.env
@@ -55,17 +57,66 @@ const oneWrite = 'servers 3\nexpect leader\nput a 1\n'
 
 test('the browser plays the same run as the terminal', async () => {
   await page.goto(site)
-  const shownAt = await page.waitForFunction(() => document.querySelector('.layers svg') && performance.now())
-  console.log(`first picture after ${Math.round(await shownAt.jsonValue())} ms`)
   const prepared = await page.locator('.verdict small').textContent() // of the run that comes with the site
   await press('Run')
   await verdict(prepared)
-  console.log(`first run in the browser after ${Math.round(await page.evaluate(() => performance.now()))} ms`)
   await page.locator('[name=name]').selectOption('first-light')
   await verdict(nativeHash('first-light'))
   await assertAccessible(page)
   await press('Next seed')
   await verdict(nativeHash('first-light', '-seed', '2'))
+})
+
+/** Notes when the page has painted its first picture, and its verdict. It runs in the page. */
+function stopwatch() {
+  const painted = selector => new Promise(done => new MutationObserver((_, observer) => {
+    if (!document.querySelector(selector)) return
+    observer.disconnect()
+    requestAnimationFrame(() => setTimeout(() => done(performance.now())))
+  }).observe(document, {childList: true, subtree: true}))
+  window.times = Promise.all([painted('.layers svg'), painted('.verdict small')])
+}
+
+test('a link opens with an empty cache', async () => {
+  const range = times => `${Math.round(Math.min(...times))} to ${Math.round(Math.max(...times))} ms`
+  for (const link of ['', '#text=servers+3%0Aat+2s+crash+leader%0Await+3s', '#name=minority&seed=3', '#name=random&seed=7']) {
+    const times = []
+    while (times.length < Number(process.env.LOADS ?? 1)) {
+      const tab = await newTab(browser, complaints)
+      await tab.addInitScript(stopwatch)
+      await tab.goto(site + link)
+      await tab.getByText('Every rule holds').waitFor()
+      times.push(await tab.evaluate(() => window.times))
+      await tab.close()
+    }
+    console.log(`${link || 'start page'}: first picture ${range(times.map(t => t[0]))}, whole run ${range(times.map(t => t[1]))}`)
+  }
+})
+
+test('an endless run shows its beginning, and can be stopped', async () => {
+  const tab = await newTab(browser, complaints)
+  await tab.addInitScript(() => { // the first worker answers nothing but previews
+    const post = Worker.prototype.postMessage
+    let first
+    Worker.prototype.postMessage = function (request, ports) { if (request.preview || this !== first) post.call(this, request, ports); first ??= this }
+  })
+  await tab.goto(site + '#name=minority')
+  await tab.getByText('Running the rest').waitFor()
+  await tab.getByRole('button', {name: 'Rewind'}).click()
+  await tab.getByRole('button', {name: 'Stop'}).click()
+  await tab.getByText('only the beginning').waitFor()
+  await tab.getByRole('button', {name: 'Run', exact: true}).click()
+  await tab.getByText(nativeHash('minority')).waitFor()
+  await tab.close()
+})
+
+test('a host may declare the compression of the program', async () => {
+  const tab = await newTab(browser, complaints)
+  const body = gunzipSync(await readFile(join(SITE, 'sim.wasm.gz'))) // what the browser then gives to the page
+  await tab.context().route('**/sim.wasm.gz', route => route.fulfill({body}))
+  await tab.goto(site + '#name=doubt')
+  await tab.getByText(nativeHash('doubt')).waitFor()
+  await tab.close()
 })
 
 test('it plays', async () => {

@@ -7,7 +7,7 @@ import {offerFaults} from './faults.js'
 import {questionsAbout} from './questions.js'
 import {Quiz} from './quiz.js'
 import {fromAddress, toAddress, toCommand} from './setup.js'
-import {simulate} from './simulator.js'
+import {simulate, stop} from './simulator.js'
 import {bugReport, expectation, verdict} from './verdict.js'
 
 /** @typedef {import('./setup.js').Setup} Setup */
@@ -44,7 +44,7 @@ export class Experiment {
       () => this.#run({...this.#typed(), from: `${spot.at / 1e9}s`, to: '', at: String(spot.at / 1e9)}, {play: true}))
     this.#draw()
     if (toAddress(setup) === toAddress(fromAddress(''))) queueMicrotask(() => this.#show(setup, contents.welcome)) // once it is in the document
-    else this.#run(setup, {predict})
+    else this.#run(setup, {predict, preview: !predict})
   }
 
   /** @param {string} name */
@@ -64,21 +64,26 @@ export class Experiment {
   }
 
   /** Computes a run. It returns nothing if the reader has started another one meanwhile, or has left.
-   * @param {Setup} setup @param {string} busy @param {import('./simulator.js').Fault} [fault] */
-  async #compute(setup, busy, fault) {
+   * @param {Setup} setup @param {string} busy @param {{fault?: import('./simulator.js').Fault, preview?: boolean}} [how] */
+  async #compute(setup, busy, how) {
     const turn = ++this.#turn, known = !setup.bug || contents.bugs.some(bug => bug.Name === setup.bug)
     this.#player.pause()
     this.#busy = busy
     this.#draw()
     /** @type {import('./simulator.js').Reply} */
-    const reply = await (known ? simulate(setup, fault) : {text: setup.text, error: `The bug “${setup.bug}” cannot be switched on in a browser.`})
+    const reply = await (known ? simulate({...setup, ...how}) : {text: setup.text, error: `The bug “${setup.bug}” cannot be switched on in a browser.`})
     if (turn === this.#turn && this.element.isConnected) return reply
   }
 
-  /** @param {Setup} setup @param {{fault?: import('./simulator.js').Fault, predict?: boolean, play?: boolean}} [how] */
-  async #run(setup, {fault, predict, play} = {}) {
+  /** With preview, the beginning of a long run is shown while all of it is computed.
+   * @param {Setup} setup @param {{fault?: import('./simulator.js').Fault, predict?: boolean, play?: boolean, preview?: boolean}} [how] */
+  async #run(setup, {fault, predict, play, preview} = {}) {
     this.#fill(setup)
-    const reply = await this.#compute(setup, 'Running…', fault)
+    let reply = await this.#compute(setup, 'Running…', {fault, preview})
+    if (reply?.partial) {
+      this.#show(setup, reply)
+      reply = await this.#compute(setup, 'This is the beginning. Running the rest…')
+    }
     if (!reply) return
     if (fault && reply.text) setup = {...setup, text: reply.text, name: fileName(setup.name)}
     this.#show(setup, reply)
@@ -128,6 +133,7 @@ export class Experiment {
   }
 
   #stop() {
+    stop()
     this.#turn++
     this.#busy = ''
     this.#draw()
@@ -166,12 +172,12 @@ export class Experiment {
   }
 
   #draw() {
-    const {view, trace, title} = this.#reply, {from, to} = this.#setup, secret = this.#quiz && !this.#player.ended
+    const {view, trace, title, partial} = this.#reply, {from, to} = this.#setup, secret = this.#quiz && !this.#player.ended
     const link = (/** @type {{target: HTMLAnchorElement}} */ {target}) => {
       target.href = toAddress({...this.#setup, at: this.#player.ended ? '' : (this.#player.now / 1e9).toFixed(9)})
     }
     this.#stage.hidden = !view
-    this.#stage.inert = Boolean(this.#busy)
+    this.#stage.inert = Boolean(this.#busy) && !partial
     render(html`${this.#choices()}
       <div class="result">
         <p class="title" ?hidden=${!title}>${title}</p>
@@ -182,7 +188,7 @@ export class Experiment {
         <p class="hint" ?hidden=${!view}><span>Click on a life line to crash, isolate or pause its host at that moment.</span>
           <button ?hidden=${!from && !to} @click=${() => this.#run({...this.#typed(), from: '', to: ''})}>Draw the whole run</button>
           <a href=${toAddress(this.#setup)} @pointerdown=${link} @focus=${link}>Link to this moment</a></p>
-        <details ?hidden=${!view || secret}><summary>The trace of <code>${toCommand(this.#setup)}</code></summary><pre tabindex="0">${trace}</pre></details>
+        <details ?hidden=${!view || partial || secret}><summary>The trace of <code>${toCommand(this.#setup)}</code></summary><pre tabindex="0">${trace}</pre></details>
       </div>
       ${this.#editor()}`, this.element)
   }

@@ -6,8 +6,9 @@ import {html} from '../../../ui/page/vendor/lit-html.js'
 export const expectation = 'what the scenario expects'
 
 /** @param {import('./simulator.js').Reply} reply @param {() => void} playOn */
-export function verdict({error, rule, detail, virtual = 0, hash}, playOn) {
+export function verdict({error, rule, detail, virtual = 0, hash, partial}, playOn) {
   if (error) return html`<span class="bad error">${error}</span>`
+  if (partial) return html`The picture shows only the beginning of the run.`
   const run = html`<small>${(virtual / 1e9).toFixed(3)} virtual seconds · trace hash ${hash}</small>`
   if (!rule) return html`<b class="good">Every rule holds.</b> ${run}`
   if (rule === expectation) return html`<b>The scenario expected something else:</b> ${detail} <button @click=${playOn}>Play on anyway</button> ${run}`

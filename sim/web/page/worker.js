@@ -2,19 +2,21 @@
 
 /** The globals of the worker: Go's support code defines Go, and the program uses request and reply. @type {any} */
 const scope = self
-scope.importScripts('../../../wasm_exec.js')
 
+/** Downloads, unpacks and compiles the program, all at the same time. */
 async function compile() {
   const answer = await fetch('../../../sim.wasm.gz')
-  if (!answer.ok) throw new Error(`sim.wasm.gz: ${answer.status} ${answer.statusText}`)
-  const file = await answer.blob()
-  const [first] = new Uint8Array(await file.slice(0, 1).arrayBuffer())
-  // Some hosts declare the compression, and then the browser has undone it.
-  const code = first === 0x1f ? file.stream().pipeThrough(new DecompressionStream('gzip')) : file
+  if (!answer.ok || !answer.body) throw new Error(`sim.wasm.gz: ${answer.status} ${answer.statusText}`)
+  // Some hosts declare the compression, and then the browser has undone it. The first byte tells.
+  const [copy, file] = answer.body.tee(), peek = copy.getReader()
+  const {value: start} = await peek.read()
+  peek.cancel()
+  const code = start?.[0] === 0x1f ? file.pipeThrough(new DecompressionStream('gzip')) : file
   return WebAssembly.compileStreaming(new Response(code, {headers: {'Content-Type': 'application/wasm'}}))
 }
 
 const program = compile()
+scope.importScripts('../../../wasm_exec.js')
 
 onmessage = async ({data: request, ports: [port]}) => {
   try {

@@ -20,6 +20,7 @@ type Request struct {
 	Seed     string
 	From, To string // the time to draw, as for "sim run"
 	Fault    *Fault // to add to the scenario first; or nil
+	Preview  bool   // play only the beginning of a long run
 }
 
 // Reply is what came of a run. If a step was impossible, it has an Error and also
@@ -34,10 +35,14 @@ type Reply struct {
 	Rule    string        `json:"rule"`   // that was broken, or ""
 	Detail  string        `json:"detail"` // how it was broken
 	View    *story.View   `json:"view"`
+	Partial bool          `json:"partial"` // it is a preview, and has only Text, Title and View
 }
 
 // mostEvents bounds a run, because its record must fit into a browser's memory.
 const mostEvents = 400_000
+
+// previewEvents is the length of a preview. So many events fill a screen.
+const previewEvents = 1000
 
 // Run plays what the request names.
 func Run(q Request) Reply {
@@ -66,11 +71,19 @@ func (r *Reply) play(q Request) error {
 	}
 	var trace strings.Builder
 	o := world.Options{Seed: seed, Out: &trace, Record: true, Details: true, MaxEvents: mostEvents}
+	if q.Preview {
+		o.MaxEvents = previewEvents
+	}
 	result, stepErr := world.Play(s, o)
-	r.Text, r.Trace, r.Hash, r.Virtual = s.Text, trace.String(), result.Hash, result.Virtual
+	r.Text = s.Text
 	if strings.HasPrefix(s.Text, "#") {
 		r.Title = s.Title()
 	}
+	if q.Preview && result.Counts.Events >= previewEvents {
+		r.Partial, r.View = true, new(story.NewView(result.Record, nil, story.Window{}))
+		return nil
+	}
+	r.Trace, r.Hash, r.Virtual = trace.String(), result.Hash, result.Virtual
 	var x *story.Explanation
 	if f := result.Failure; f != nil {
 		r.Rule, r.Detail = f.Rule, f.Detail

@@ -2,6 +2,7 @@ package play
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -32,6 +33,19 @@ func TestDetailsAreDrawnAndDoNotChangeTheRun(t *testing.T) {
 				t.Errorf("%s: the picture has no %q", name, label)
 			}
 		}
+	}
+}
+
+func TestAPreviewIsTheBeginningOfALongRunAndAllOfAShortOne(t *testing.T) {
+	r := Run(Request{Name: "minority", Seed: "3", From: "20s", Preview: true})
+	if !r.Partial || r.Error != "" || r.Hash != "" || r.Title == "" || !strings.Contains(r.View.SVG, "leads term 1") {
+		t.Errorf("a long run: partial %v, error %q, hash %q, title %q", r.Partial, r.Error, r.Hash, r.Title)
+	}
+	q := Request{Text: "servers 3\nexpect leader\nput a 1\n", Seed: "1"}
+	whole := Run(q)
+	q.Preview = true
+	if !reflect.DeepEqual(Run(q), whole) {
+		t.Error("the preview of a short run differs from the run")
 	}
 }
 
