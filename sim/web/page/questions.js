@@ -40,7 +40,7 @@ export function questionsAbout(events, rule) {
   const list = []
   for (let i = 0; i < events.length && list.length < most - 1; i++) {
     const question = about(events, i)
-    if (!question) continue
+    if (!question || question.choices.length < 2) continue
     list.push(question)
     i = question.answered - 1
   }
