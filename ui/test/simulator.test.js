@@ -159,6 +159,7 @@ test('a click on a life line writes a fault, the address keeps it, and Back undo
   await page.locator('.host.off', {hasText: 'n1'}).waitFor()
   const text = await editor().inputValue()
   assert.match(text, /^when [\d.]+m?s: crash n1$/m)
+  assert.match(await page.locator('.hint code').textContent(), /^when [\d.]+m?s: crash n1$/)
   await writeFile(join(SITE, 'mine.txt'), text)
   await page.reload()
   await verdict(nativeHash(join(SITE, 'mine.txt')))

@@ -32,6 +32,8 @@ export class Experiment {
   #quiz
   /** What is being computed, or ''. */
   #busy = ''
+  /** The line that a click on a life line has added for this run, or ''. */
+  #added = ''
   /** Counts the runs. The reply to any but the latest is dropped. */
   #turn = 0
 
@@ -85,6 +87,7 @@ export class Experiment {
       reply = await this.#compute(setup, 'This is the beginning. Running the rest…')
     }
     if (!reply) return
+    const before = this.#field('text').value.split('\n'), added = fault && reply.text?.split('\n').find((line, i) => line !== before[i])
     if (fault && reply.text) setup = {...setup, text: reply.text, name: fileName(setup.name)}
     this.#show(setup, reply)
     if (!reply.view) return
@@ -94,13 +97,14 @@ export class Experiment {
     }
     if (fault || predict || play || setup.at) this.#player.seek(fault?.at ?? (Math.round(Number(setup.at) * 1e9) || 0))
     if (fault || predict || play) this.#player.play()
-    if (fault) this.#reveal(`: ${fault.step}\n`)
+    this.#added = added ?? ''
+    if (added) this.#reveal(added)
     this.#draw()
   }
 
   /** @param {Setup} setup @param {import('./simulator.js').Reply} reply */
   #show(setup, reply) {
-    [this.#setup, this.#reply, this.#busy, this.#quiz] = [setup, reply, '', undefined]
+    [this.#setup, this.#reply, this.#busy, this.#added, this.#quiz] = [setup, reply, '', '', undefined]
     this.#draw()
     this.#fill(setup)
     this.#field('text').value = reply.text ?? setup.text
@@ -162,10 +166,8 @@ export class Experiment {
   }
 
   #editor() {
-    const bug = contents.bugs.find(bug => bug.Name === this.#setup.bug)
     const key = (/** @type {KeyboardEvent} */ event) => { if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) this.#run(this.#typed()) }
     return html`<div class="editor">
-      ${bug ? html`<div class="bug">${bugReport(bug)}<button @click=${() => this.#catch(bug)}>Find a run that catches it</button></div>` : ''}
       <textarea name="text" aria-label="Text of the scenario" wrap="off" spellcheck="false" autocapitalize="off" ?readonly=${this.#busy} @keydown=${key}></textarea>
       <details><summary>All steps <small>· Ctrl+Enter runs the text</small></summary><pre tabindex="0">${contents.steps}</pre></details>
     </div>`
@@ -173,21 +175,24 @@ export class Experiment {
 
   #draw() {
     const {view, trace, title, partial} = this.#reply, {from, to} = this.#setup, secret = this.#quiz && !this.#player.ended
+    const bug = contents.bugs.find(bug => bug.Name === this.#setup.bug)
     const link = (/** @type {{target: HTMLAnchorElement}} */ {target}) => {
       target.href = toAddress({...this.#setup, at: this.#player.ended ? '' : (this.#player.now / 1e9).toFixed(9)})
     }
     this.#stage.hidden = !view
     this.#stage.inert = Boolean(this.#busy) && !partial
     render(html`${this.#choices()}
+      ${bug ? html`<div class="bug">${bugReport(bug)}<button @click=${() => this.#catch(bug)}>Find a run that catches it</button></div>` : ''}
       <div class="result">
         <p class="title" ?hidden=${!title}>${title}</p>
         <p class="verdict" role="status" ?hidden=${secret && !this.#busy}>${this.#busy ? html`${this.#busy} <button ?hidden=${!view} @click=${() => this.#stop()}>Stop</button>`
           : verdict(this.#reply, () => this.#playOn())}</p>
         ${this.#quiz?.template(() => this.#draw())}
-        ${this.#stage}
-        <p class="hint" ?hidden=${!view}><span>Click on a life line to crash, isolate or pause its host at that moment.</span>
+        <p class="hint" ?hidden=${!view}><span>${this.#added ? html`The scenario has a new line: <code>${this.#added}</code>`
+          : 'Click on a life line to crash, isolate or pause its host at that moment.'}</span>
           <button ?hidden=${!from && !to} @click=${() => this.#run({...this.#typed(), from: '', to: ''})}>Draw the whole run</button>
           <a href=${toAddress(this.#setup)} @pointerdown=${link} @focus=${link}>Link to this moment</a></p>
+        ${this.#stage}
         <details ?hidden=${!view || partial || secret}><summary>The trace of <code>${toCommand(this.#setup)}</code></summary><pre tabindex="0">${trace}</pre></details>
       </div>
       ${this.#editor()}`, this.element)
