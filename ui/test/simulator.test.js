@@ -93,7 +93,7 @@ test('a link opens with an empty cache', async () => {
   }
 })
 
-test('an endless run shows its beginning, and can be stopped', async () => {
+test('a long run shows its beginning, and can be stopped', async () => {
   const tab = await newTab(browser, complaints)
   await tab.addInitScript(() => { // the first worker answers nothing but previews
     const post = Worker.prototype.postMessage
@@ -113,9 +113,11 @@ test('an endless run shows its beginning, and can be stopped', async () => {
 test('a host may declare the compression of the program', async () => {
   const tab = await newTab(browser, complaints)
   const body = gunzipSync(await readFile(join(SITE, 'sim.wasm.gz'))) // what the browser then gives to the page
-  await tab.context().route('**/sim.wasm.gz', route => route.fulfill({body}))
+  let served
+  await tab.context().route('**/sim.wasm.gz', route => served = route.fulfill({body}))
   await tab.goto(site + '#name=doubt')
   await tab.getByText(nativeHash('doubt')).waitFor()
+  assert(served)
   await tab.close()
 })
 
