@@ -7,6 +7,9 @@
 // WebAssembly with all planted bugs in it, each switched off. A file of the
 // repository has the same path in the site, so imports and links work in both.
 //
+// A link asks for its run twice: for a preview of bounded length, and then for all
+// of it. So the wait for the first picture does not grow with the run.
+//
 //	page/app.js         shows what the address names: an experiment, or a page of the book
 //	page/setup.js       a run as an address, and as a command line
 //	page/experiment.js  the editor and the choices around ../story/player.js
