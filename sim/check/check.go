@@ -223,7 +223,10 @@ func (c *Checkers) MayStart(h Host, stored raft.Stored) bool {
 func (c *Checkers) Withdrawn(a Agent) { c.log.withdrawn(a) }
 
 // Resumed is told that an agent goes on that stood still.
-func (c *Checkers) Resumed(a Agent) { c.contacts.resumed(a) }
+func (c *Checkers) Resumed(a Agent) {
+	c.contacts.resumed(a)
+	c.stale.resumed(a)
+}
 
 // Wiped is told that the disk of a host is empty, or holds an older state.
 func (c *Checkers) Wiped(h Host) { c.disks.wiped(h) }

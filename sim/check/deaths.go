@@ -68,7 +68,9 @@ func (c *deaths) News(a Agent, about Host, e swim.Event) {
 			c.Fail(ruleFound, on(a.Host(), about), "%s takes %s for failed, which was alive, because another one says so", a.Host().Name(), about.Name())
 		}
 	}
-	c.excused(a, about)
+	if e.Member.ID == string(about.ID()) { // else it is the machine that had the name before
+		c.excused(a, about)
+	}
 }
 
 // excuse is how long after its trouble a member may still be taken for dead, or take

@@ -39,7 +39,7 @@ func (c *userEvents) Fired(a Agent, e swim.UserEvent) {
 		}
 	}
 	c.fired = append(c.fired, f)
-	c.At(f.at+boundEvent, func() { c.reached(f) })
+	c.At(f.at+boundEvent+a.Gossip().PushPullInterval, func() { c.reached(f) })
 }
 
 // knows reports whether an agent takes another for what it is now.
@@ -69,11 +69,20 @@ func (c *userEvents) Took(a Agent, events []swim.UserEvent) {
 // group's size (swim 5).
 const boundEvent = 10 * time.Second
 
+// Quiet judges the events whose time for an exchange of state has not come yet.
+func (c *userEvents) Quiet() {
+	for _, f := range c.fired {
+		if c.Now()-f.at >= boundEvent {
+			c.reached(f)
+		}
+	}
+}
+
 // reached checks that what was fired when nothing went wrong any more has come to all
 // that the sender knew and that knew it, if they still run. Others may hold the event
 // for older than they are: its time is what the sender knew of the clock.
 func (c *userEvents) reached(f firedEvent) {
-	if c.Disturbed() > f.at || !c.Clear() {
+	if c.Disturbed() > f.at || !c.Clear() || f.by.Agent() == nil || f.by.Changed() > f.at || f.by.Leaving() {
 		return
 	}
 	for _, h := range f.to {

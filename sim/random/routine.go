@@ -18,7 +18,9 @@ func (r *randomScenario) routine() {
 	r.servers, r.knobs = n, pick(r, "", " snapshot=10", " snapshot=40")
 	r.line("servers %d%s", n, r.knobs)
 	r.line("agents 2")
-	r.line("network delay=%dms jitter=%dms", r.rand.IntN(3), 1+r.rand.IntN(3))
+	if r.rand.IntN(4) == 0 { // a delay is a fault, under which some rules judge nothing
+		r.line("network delay=%dms jitter=%dms", r.rand.IntN(3), 1+r.rand.IntN(3))
+	}
 	r.line("expect members %d alive", n+2)
 	r.line("expect health a1 passing")
 	r.line("expect health a2 passing")
@@ -216,5 +218,5 @@ func (c *cluster) announce() {
 	for i := range 4 {
 		c.line("fire e%d.%d", c.chores, i)
 	}
-	c.line("wait 11s")
+	c.line("wait 41s")
 }

@@ -194,7 +194,8 @@ func (r *randomScenario) users(own *rand.Rand) (others bool) {
 		r.alone = true
 	case r.focus == Stores:
 		r.line("users %d think=%dms", 1+own.IntN(3), 200*(1+own.IntN(2)))
-		if own.IntN(3) == 0 {
+		if own.IntN(2) == 0 {
+			r.line("lockers 2 think=300ms ttl=6s")
 			r.at(kernel.Uniform(own, faultsBegin, 10*time.Second), "flood")
 		}
 	case r.focus != SWIM && own.IntN(6) == 0:

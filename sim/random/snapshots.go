@@ -21,6 +21,8 @@ func (r *randomScenario) followerLags(t time.Duration) time.Duration {
 		r.at(t, `when any says "sends snapshot", after %v: crash it`, delay)
 	case 1:
 		r.at(t, `when any says "sends snapshot", after %v: crash %s`, delay, n)
+	case 6, 7: // it forgets the parts that it has, and the leader does not notice
+		r.at(t, `when any says "sends snapshot", after %v: bounce %s`, delay, n)
 	case 2:
 		r.at(t, `when %s says "restores snapshot", after %v: crash it`, n, delay)
 	case 3:

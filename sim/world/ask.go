@@ -275,7 +275,8 @@ func (t *watch) readPair(v *state.View) (list []history.Row, index uint64) {
 		row.Key = t.op.Key
 		list = []history.Row{row}
 	}
-	return list, y.ModifyIndex
+	_, index = v.KV.Get(keys[1], nil) // of an absent key, too
+	return list, index
 }
 
 // made records a request of a workload, as a step that makes the same request.
