@@ -67,7 +67,7 @@ var thirdParty = []struct {
 	module       string
 	files, tests []string
 }{
-	{"github.com/miekg/dns", []string{"dns", "cmd/bench"}, []string{"dns", "internal/agent", "sim", "cmd", "docs"}},
+	{"github.com/miekg/dns", []string{"dns", "cmd/bench", "sim/model"}, []string{"dns", "internal/agent", "sim", "cmd", "docs"}},
 	{"github.com/google/go-cmp", nil, []string{""}},
 }
 
@@ -173,7 +173,7 @@ func checkThirdParty(s *Source, p string) (rule, remedy string) {
 		if withinAny(s.Dir(), t.files) || s.IsTest() && withinAny(s.Dir(), t.tests) {
 			return "", ""
 		}
-		return "import of " + p + " in the wrong place", "only dns and its yardstick in cmd/bench import miekg/dns, and only tests import go-cmp"
+		return "import of " + p + " in the wrong place", "only dns and its clients in cmd/bench and sim/model import miekg/dns, and only tests import go-cmp"
 	}
 	return "import of " + p + ", which is not the project's", "use the standard library, or write it"
 }

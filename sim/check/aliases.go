@@ -10,8 +10,11 @@ import (
 var ruleAlias = NewRule("an alias follows its service", "Consul, alias checks",
 	"An alias check has the worst status among the checks of its target and of the node, and is critical without the target.")
 
-// aliases compares the alias checks of an agent with the checks that they follow.
-func (c *registry) aliases(a Agent) {
+// aliases compares the alias checks of agents with the checks that they follow.
+type aliases struct{ World }
+
+// Sampled looks at all aliases of an agent.
+func (c *aliases) Sampled(a Agent) {
 	checks := a.Checks()
 	for _, k := range checks {
 		if !isAlias(k) {

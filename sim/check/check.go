@@ -94,9 +94,7 @@ type Checkers struct {
 	World   World
 	History history.History
 
-	Claims       *claims
-	Barriers     *barriers
-	Registry     *registry
+	Registry     *registry // nil unless the run is strict; its methods allow that
 	Stores       *stores
 	Watches      *watches
 	Transactions *transactions
@@ -117,7 +115,9 @@ type Checkers struct {
 	gossip          *gossip
 	probes          *probes
 	deaths          *deaths
+	claims          *claims // nil unless the run is strict, as the next two are
 	periods         *periods
+	barriers        *barriers
 	rumours         *rumours
 	samples         perAgent[time.Duration] // when the next one is due
 	linearizability *linearizability
@@ -141,10 +141,6 @@ func New(w World) *Checkers {
 	c.Liveness = &liveness{World: w, gossip: c.gossip}
 	c.deaths = &deaths{World: w, gossip: c.gossip}
 	c.probes = &probes{World: w, deaths: c.deaths}
-	c.Claims = &claims{World: w, gossip: c.gossip}
-	c.periods = &periods{World: w}
-	c.Barriers = &barriers{w, c.log}
-	c.Registry = &registry{World: w}
 	c.rumours = &rumours{World: w}
 	c.linearizability = &linearizability{World: w, history: &c.History}
 	c.Watches = &watches{World: w, log: c.log, writes: c.writes}
@@ -190,8 +186,23 @@ func New(w World) *Checkers {
 		c.Datacenters,
 		c.rumours,
 		&summaries{w},
+		&aliases{w},
 		&delays{World: w},
-		c.Claims,
+	} {
+		c.add(checker)
+	}
+	return c
+}
+
+// Strict adds the checkers that judge how the protocols work, message by message. They
+// see a bug long before it does harm, which is what a search wants. A written scenario
+// mostly wants to show the harm. Call it before the first agent starts.
+func (c *Checkers) Strict() {
+	w := c.World
+	c.claims, c.periods, c.barriers = &claims{World: w, gossip: c.gossip}, &periods{World: w}, &barriers{w, c.log}
+	c.Registry = &registry{World: w}
+	for _, checker := range []any{
+		c.claims,
 		c.periods,
 		c.Registry,
 		&messages{World: w, disks: c.disks, log: c.log},
@@ -200,8 +211,10 @@ func New(w World) *Checkers {
 	} {
 		c.add(checker)
 	}
-	return c
 }
+
+// IsStrict reports whether Strict was called.
+func (c *Checkers) IsStrict() bool { return c.claims != nil }
 
 // Started is told that a server has read its disk and is about to start.
 func (c *Checkers) Started(a Agent, stored raft.Stored, view *state.View) {
@@ -220,13 +233,30 @@ func (c *Checkers) MayStart(h Host, stored raft.Stored) bool {
 }
 
 // Withdrawn is told that a server is answered that it is out of the cluster, and may go.
-func (c *Checkers) Withdrawn(a Agent) { c.log.withdrawn(a) }
+func (c *Checkers) Withdrawn(a Agent) {
+	if c.IsStrict() {
+		c.log.withdrawn(a)
+	}
+}
+
+// Replies is told with what an agent answers an exchange of gossip.
+func (c *Checkers) Replies(a Agent, reply []byte) {
+	if c.IsStrict() {
+		c.claims.replies(a, reply)
+	}
+}
+
+// Reads is told that a server is asked for a read. It returns the function that judges
+// the moment at which the server lets the read go ahead, or fails it.
+func (c *Checkers) Reads(a Agent, mode state.ReadMode) func(error) {
+	if c.IsStrict() {
+		return c.barriers.begun(a, mode)
+	}
+	return func(error) {}
+}
 
 // Resumed is told that an agent goes on that stood still.
-func (c *Checkers) Resumed(a Agent) {
-	c.contacts.resumed(a)
-	c.stale.resumed(a)
-}
+func (c *Checkers) Resumed(a Agent) { c.contacts.resumed(a) }
 
 // Wiped is told that the disk of a host is empty, or holds an older state.
 func (c *Checkers) Wiped(h Host) { c.disks.wiped(h) }
@@ -290,7 +320,9 @@ func (c *Checkers) Gossips(a Agent, cause Cause, from netip.AddrPort, message []
 	if message != nil {
 		c.probes.hears(a, from, message)
 		c.rumours.hears(a, message)
-		c.Claims.hears(a, cause, message)
+	}
+	if message != nil && c.IsStrict() {
+		c.claims.hears(a, cause, message)
 		c.periods.hears(a, cause, from, message)
 	}
 }
@@ -332,7 +364,7 @@ func (c *Checkers) Ticked(a Agent, now time.Duration) {
 // Traced is told of a step of gossip that an agent writes to its trace.
 func (c *Checkers) Traced(h Host, e *swim.TraceEvent) {
 	c.deaths.traced(h, e)
-	if a := h.Agent(); a != nil {
+	if a := h.Agent(); a != nil && c.IsStrict() {
 		c.periods.traced(a, e)
 	}
 }

@@ -180,8 +180,8 @@ func (c *claims) passesOn(a Agent, l *listener, packets []swim.Packet) {
 	})
 }
 
-// Replies judges the state with which an agent answers an exchange.
-func (c *claims) Replies(a Agent, reply []byte) {
+// replies judges the state with which an agent answers an exchange.
+func (c *claims) replies(a Agent, reply []byte) {
 	var said []belief
 	for s := range swim.InspectState(reply) {
 		state, _ := claimed(s)

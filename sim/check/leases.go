@@ -84,7 +84,7 @@ func (c *leases) Sends(a Agent, m server.PeerMessage) {
 			c.Fail(ruleStandsBy, on(a.Host()), "%s asks for pre-votes %v after a heartbeat", a.Host().Name(), a.Now()-l.stands+promised)
 		}
 	case raft.VoteResponse:
-		if b.Granted && l.begged == m.To {
+		if b.Granted && l.begged != "" && l.begged == m.To {
 			c.Fail(ruleStandsBy, []string{a.Host().Name(), string(m.To)}, "%s grants %s a vote, though it has just heard its leader", a.Host().Name(), m.To)
 		}
 	}
@@ -124,9 +124,8 @@ type barriers struct {
 	log *log
 }
 
-// Begun is told that a server is asked for a read. It returns the function that judges
-// the moment at which the server lets the read go ahead, or fails it.
-func (c *barriers) Begun(a Agent, mode state.ReadMode) func(error) {
+// begun notes what a read must see, and returns the function that checks it.
+func (c *barriers) begun(a Agent, mode state.ReadMode) func(error) {
 	applied := uint64(len(*c.log.clusters.of(c.log.disks.cluster(a))))
 	return func(err error) {
 		if err == nil && mode != state.Stale && a.Server().View().Index < applied {

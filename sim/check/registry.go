@@ -7,8 +7,12 @@ import (
 	"praetor/internal/agent/services/local"
 )
 
-var ruleResults = NewRule("a check's status follows its results", "Consul, checks",
-	"A result changes the status once the threshold is reached, a TTL check is critical when its TTL is over, a service that stays critical is deregistered when it asks for that, and nothing else changes a status.")
+var (
+	ruleInSync = NewRule("an agent knows what the catalog has", "praetor, anti-entropy",
+		"An agent takes a service or a check for written only if the catalog has shown or acknowledged it as it is now.")
+	ruleResults = NewRule("a check's status follows its results", "Consul, checks",
+		"A result changes the status once the threshold is reached, a TTL check is critical when its TTL is over, a service that stays critical is deregistered when it asks for that, and nothing else changes a status.")
+)
 
 // registry follows each agent's checks result by result, and what the servers have told
 // the agent of the catalog.
@@ -41,6 +45,9 @@ func (c *registry) of(a Agent) *registered {
 
 // Result notes what an agent is about to be told of a check.
 func (c *registry) Result(a Agent, id, status string) {
+	if c == nil {
+		return
+	}
 	for _, k := range a.Checks() {
 		if k.Definition.ID != id {
 			continue
@@ -66,6 +73,9 @@ func (c *registry) Result(a Agent, id, status string) {
 
 // Registers notes that a service is about to be registered, which begins its TTLs anew.
 func (c *registry) Registers(a Agent, def local.Service) {
+	if c == nil {
+		return
+	}
 	for _, k := range def.Checks {
 		if r := c.of(a).checks[k.ID]; r != nil {
 			r.last = a.Now()
@@ -75,6 +85,9 @@ func (c *registry) Registers(a Agent, def local.Service) {
 
 // Answered notes what the servers say to a call, before the agent hears it.
 func (c *registry) Answered(a Agent, call local.Call, v local.View, err error) {
+	if c == nil {
+		return
+	}
 	held := c.of(a).held
 	switch {
 	case err != nil:
@@ -101,10 +114,13 @@ func (c *registry) Answered(a Agent, call local.Call, v local.View, err error) {
 
 // Changed judges the services and checks of an agent after an event.
 func (c *registry) Changed(a Agent) {
+	if c == nil {
+		return
+	}
 	r, exists := c.of(a), map[string]bool{}
 	synced := func(what, text string) {
 		if r.held[what] != text {
-			c.Fail(ruleSoon, on(a.Host()), "%s takes %s for written; the catalog has said: %s", a.Host().Name(), text, r.held[what])
+			c.Fail(ruleInSync, on(a.Host()), "%s takes %s for written; the catalog has said: %s", a.Host().Name(), text, r.held[what])
 		}
 	}
 	for _, s := range a.Services() {
@@ -124,7 +140,7 @@ func (c *registry) Changed(a Agent) {
 			c.status(a, told, k)
 		}
 	}
-	c.aliases(a)
+	(&aliases{c.World}).Sampled(a)
 	for id := range r.checks {
 		if !exists[id] {
 			delete(r.checks, id)

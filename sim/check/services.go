@@ -17,7 +17,7 @@ var (
 	ruleCopy = NewRule("agent and catalog agree", "praetor, anti-entropy",
 		"The agent is the truth and the catalog the copy: what the catalog has of a node becomes what the node's agent has.")
 	ruleSoon = NewRule("what is not written yet is written soon", "praetor, anti-entropy",
-		"An agent repeats a write to the catalog that failed, and goes on with what has changed while one was under way.")
+		"An agent repeats a write to the catalog that failed.")
 	ruleDeregisters = NewRule("no agent deregisters a service that is registered with it", "praetor, anti-entropy",
 		"An agent takes a service out of the catalog only after it was taken back from the agent.")
 )

@@ -45,9 +45,6 @@ func (c *stale) Started(a Agent, _ raft.Stored, _ *state.View) {
 	c.agents.of(a).leaderless = c.Now()
 }
 
-// resumed notes that the server has heard no leader while it stood still.
-func (c *stale) resumed(a Agent) { c.agents.of(a).leaderless = c.Now() }
-
 // After notes whether the server knows a leader.
 func (c *stale) After(a Agent, st *server.Status) {
 	if st.Leader == "" {

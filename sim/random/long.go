@@ -76,9 +76,8 @@ func (o *operator) outage(longest time.Duration) {
 		return
 	}
 	if o.rand.IntN(3) == 0 {
-		o.line("pause %s", host)
-		o.edit(min(lasts, 20*time.Second), host)
-		o.line("resume %s", host)
+		o.line("pause %s for 8s", host)
+		o.edit(8*time.Second, host)
 		return
 	}
 	o.line("isolate %s", pick(o.randomScenario, host, "leader"))

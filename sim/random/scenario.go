@@ -33,6 +33,7 @@ const (
 func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 	r := &randomScenario{rand: kernel.Stream(seed, "scenario "+focus.of(seed).String()), focus: focus.of(seed)}
 	r.line("# Random faults of seed %d, aimed at %s.", seed, r.focus)
+	r.line("strict")
 	switch own := kernel.Stream(seed, "calm "+r.focus.String()).IntN(3); {
 	case r.focus == Access:
 		r.access()

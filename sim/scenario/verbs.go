@@ -157,6 +157,7 @@ var table = []verb{
 	{"progress", "the recovered hosts must elect a leader, commit a write and see each other", waits},
 	{"recover HOSTS|quorum [draw=N]", "ends the faults of these hosts and of the links among them; all others stay", shown},
 	{"quiet D", "no client asks for anything; after that, what must come true in the end is judged", waits},
+	{"strict", "as the first step: also judges each message, probe and sync, which finds a bug before it does harm; random runs do that", quiet},
 	{"overlook RULE...", "switches a rule off, to see what else a bug breaks", shown},
 
 	// Time.

@@ -253,11 +253,11 @@ func (h *host) strike(op disk.Op) disk.Fault {
 	return disk.Fault{}
 }
 
-// rehearse asks, in one case of so many, what would happen if the power failed at this
+// rehearse asks, in a strict run and in one case of so many, what would happen if the power failed at this
 // moment: it opens the log on a copy of the disk. Real crashes are too rare to hit each
 // of the short moments at which files are made, renamed and removed.
 func (h *host) rehearse(oneIn int, moment any) {
-	if h.proc == nil || h.faults.rotten != nil || h.rehearsals.IntN(oneIn) > 0 {
+	if !h.world.check.IsStrict() || h.proc == nil || h.faults.rotten != nil || h.rehearsals.IntN(oneIn) > 0 {
 		return
 	}
 	log, stored, err := wal.Open(h.disk.Crashed(h.rehearsals), wal.Options{SegmentSize: segmentSize})

@@ -271,7 +271,7 @@ func (x *exchange) serve(p *process) {
 	p.hears(check.Exchange, from, port, heard)
 	reply, err := p.pool(port).StreamRequest(p.now(), from, x.ask.Data)
 	if port == portGossip {
-		w.check.Claims.Replies(p, reply)
+		w.check.Replies(p, reply)
 	}
 	p.carryOut()
 	if x.hurt {

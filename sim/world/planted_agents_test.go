@@ -109,7 +109,7 @@ var breaks = []struct {
 		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Joined, Member: swim.Member{Name: "a1", ID: "a1"}}})
 	}},
 	{"nobody who is well is declared dead", "wait 120s\n", func(p *player, _ *host) {
-		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: swim.Member{Name: "a1", State: swim.Dead}}})
+		p.check.News(p.hosts[0].proc, []swim.Event{{Kind: swim.Failed, Member: swim.Member{Name: "a1", ID: "a1", State: swim.Dead}}})
 	}},
 	{"the dead are seen dead", "", func(p *player, a *host) {
 		a.crash()

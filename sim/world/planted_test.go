@@ -251,6 +251,7 @@ type claims struct {
 
 func (c claims) Life() int                      { return c.life }
 func (c claims) Server() check.Server           { return c }
+func (c claims) Check() error                   { return nil }
 func (c claims) View() *state.View              { return c.server.View() }
 func (c claims) Current(now time.Duration) bool { return c.server.Current(now) }
 func (c claims) Status() *server.Status         { return &c.status }

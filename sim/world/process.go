@@ -375,7 +375,7 @@ func (p *process) ask(done func(server.Answer), do func(server.RequestID)) {
 func (p *process) read(mode state.ReadMode, done func(server.Answer)) {
 	p.nextID++
 	id := p.nextID
-	judge := p.host.world.check.Barriers.Begun(p, mode)
+	judge := p.host.world.check.Reads(p, mode)
 	p.waiting[id] = func(a server.Answer) {
 		judge(a.Err)
 		done(a)

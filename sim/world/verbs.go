@@ -1,6 +1,7 @@
 package world
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -113,6 +114,7 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"progress": (*player).progressStep,
 	"recover":  (*player).recover,
 	"quiet":    (*player).quiet,
+	"strict":   (*player).strict,
 	"overlook": (*player).overlook,
 
 	"wait": (*player).wait,
@@ -191,6 +193,15 @@ func (p *player) progressStep(st scenario.Step) error {
 		p.say("--", "progress does nothing: it needs a step recover before it")
 	}
 	return p.progress(st)
+}
+
+// strict adds the rules about how the protocols work.
+func (p *player) strict(scenario.Step) error {
+	if len(p.hosts) > 0 || p.check.IsStrict() {
+		return errors.New("strict must stand once, before the first host starts")
+	}
+	p.check.Strict()
+	return nil
 }
 
 // overlook switches a rule off. A bug often breaks several rules, and the first
