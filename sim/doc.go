@@ -36,6 +36,7 @@
 //	scenario     the language in which they are written
 //	world        the engine: hosts, processes, clocks, disks, network, clients
 //	check        the rules that must hold, and what finds out when one is broken
+//	model        a slow and obvious copy of the stores, to compare the real ones with
 //	fault        the kinds of faults, and the ledger that counts them
 //	random       makes scenarios up
 //	search       plays random scenarios until a rule breaks
@@ -127,8 +128,8 @@
 // A search plays random scenarios on all cores; its outcome does not depend on
 // how many there are. After twenty seconds of faults, servers that make a quorum
 // recover. They must do everything that is promised while the others stay in
-// trouble. Then all recover. With "-only long" a run lasts 5 to 30 minutes
-// instead, with one fault at a time and many edits of services and checks.
+// trouble. Then all recover. Other seeds have one fault at a time: they last
+// up to 30 minutes, edit services and checks, or do an operator's chores.
 //
 //	go run ./cmd/sim search -seeds 1000 -only raft
 //	go run ./cmd/sim shrink -seed 407 -only raft -o found.txt

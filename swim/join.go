@@ -78,8 +78,8 @@ func (p *Pool) joinEnd(j *join, err error) {
 	case errors.As(err, &taken):
 		p.trace(isRefused, j.addr, taken.reason())
 	default:
-		err = fmt.Errorf("swim: join through %v: %w", j.addr, err)
 		p.trace(cannotJoin, j.addr, err)
+		err = fmt.Errorf("swim: join through %v: %w", j.addr, err)
 	}
 	p.out.Joins = append(p.out.Joins, JoinResult{Addr: j.addr, Err: err})
 }

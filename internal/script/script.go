@@ -20,6 +20,7 @@
 package script
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -149,12 +150,15 @@ func Execute(name, src string, run func(Command) string) (refreshed string, fail
 		}
 		got := strings.TrimRight(run(cmd), "\n")
 		if got != want {
-			failures = append(failures, fmt.Sprintf("%s: %s\ngot:\n%s\nwant:\n%s", cmd.Pos, cmd.Verb, got, want))
+			failures = append(failures, fmt.Sprintf("%s: %s\ngot:\n%s\nwant:\n%s", cmd.Pos, cmd.Verb, cmp.Or(got, nothing), cmp.Or(want, nothing)))
 		}
 		out.WriteString(head + "\n" + block(got))
 	}
 	return out.String(), failures, nil
 }
+
+// nothing stands for an empty output in a failure.
+const nothing = "(no output)"
 
 // block returns an output with its separators, or "" if there is no output.
 func block(output string) string {

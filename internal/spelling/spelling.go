@@ -36,26 +36,27 @@ func Within(most int, word string, names []string, as func(string) string) strin
 	return best
 }
 
-// distance returns how many bytes must be added, removed or replaced to change
-// a into b (Levenshtein distance). It keeps only one row of the table.
+// distance returns how many edits change a into b. An edit adds, removes or replaces a
+// byte, or swaps two neighbours. It keeps only the last three rows of the table.
 func distance(a, b string) int {
 	if len(a) > 64 || len(b) > 64 {
 		return max(len(a), len(b))
 	}
-	row := make([]int, len(b)+1)
+	var older, old, row [65]int
 	for j := range row {
 		row[j] = j
 	}
 	for i := range len(a) {
-		diagonal := row[0]
-		row[0] = i + 1
+		older, old, row[0] = old, row, i+1
 		for j := range len(b) {
-			replace := diagonal
+			replace := old[j]
 			if a[i] != b[j] {
 				replace++
 			}
-			diagonal = row[j+1]
-			row[j+1] = min(replace, row[j]+1, diagonal+1)
+			row[j+1] = min(replace, row[j]+1, old[j+1]+1)
+			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
+				row[j+1] = min(row[j+1], older[j-1]+1)
+			}
 		}
 	}
 	return row[len(b)]

@@ -2,7 +2,7 @@ package spelling
 
 import "testing"
 
-// The oracle is the recursive definition of the Levenshtein distance.
+// The oracle is the recursive definition of the distance.
 func TestDistanceAgreesWithItsDefinition(t *testing.T) {
 	var slow func(a, b string) int
 	slow = func(a, b string) int {
@@ -11,6 +11,8 @@ func TestDistanceAgreesWithItsDefinition(t *testing.T) {
 			return len(a) + len(b)
 		case a[0] == b[0]:
 			return slow(a[1:], b[1:])
+		case len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]:
+			return 1 + min(slow(a[2:], b[2:]), slow(a[1:], b), slow(a, b[1:]))
 		}
 		return 1 + min(slow(a[1:], b), slow(a, b[1:]), slow(a[1:], b[1:]))
 	}
@@ -21,5 +23,11 @@ func TestDistanceAgreesWithItsDefinition(t *testing.T) {
 				t.Errorf("distance(%q, %q) = %d, want %d", a, b, got, want)
 			}
 		}
+	}
+}
+
+func TestSwappedLettersAreOneMistake(t *testing.T) {
+	if got := Nearest("crahs", []string{"cas", "crash"}, nil); got != "crash" {
+		t.Errorf("got %q", got)
 	}
 }

@@ -35,8 +35,18 @@ func mustAll(t *testing.T) []Bug {
 	return all
 }
 
+// withBlind returns all bugs, also those that nobody may tune the search for.
+func withBlind(t *testing.T) []Bug {
+	t.Helper()
+	blind, err := load("blind")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append(mustAll(t), blind...)
+}
+
 func TestEveryBugStillApplies(t *testing.T) {
-	for _, b := range mustAll(t) {
+	for _, b := range withBlind(t) {
 		if _, err := b.Plant(readModule); err != nil {
 			t.Error(err)
 		}
@@ -46,7 +56,7 @@ func TestEveryBugStillApplies(t *testing.T) {
 // Each bug is checked by itself, against the packages that the compiler has
 // made of the code without it: that takes milliseconds, and a build seconds.
 func TestEveryBugCompiles(t *testing.T) {
-	all := mustAll(t)
+	all := withBlind(t)
 	c := newCompiler(t, all)
 	for _, b := range all {
 		planted, err := b.Plant(readModule)
@@ -183,6 +193,19 @@ func TestABugThatIsNotWellFormedIsRefused(t *testing.T) {
 	}
 }
 
+func TestABugNeedsOnlyWhatAndRuleAndAnEdit(t *testing.T) {
+	const text = "what: a\nrule: b\n\nedit f.go\n-a\n+b\n"
+	for _, saved := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
+		b, err := Parse("x", saved)
+		if err != nil || b.Scope != "" || !slices.Equal(b.Edits, []Edit{{"f.go", "a\n", "b\n"}}) {
+			t.Errorf("%q: %+v, %v", saved, b, err)
+		}
+	}
+	if _, err := load(t.TempDir()); err == nil || !strings.Contains(err.Error(), "no file NAME.txt") {
+		t.Errorf("an empty folder: %v", err)
+	}
+}
+
 func TestAnEditAppliesOnce(t *testing.T) {
 	for src, ok := range map[string]bool{"x\na\ny\n": true, "x\ny\n": false, "a\na\n": false, "xa\n": false, "a\n": true} {
 		b := Bug{Name: "b", Edits: []Edit{{File: "f.go", Old: "a\n", New: "b\n"}}}
@@ -237,6 +260,8 @@ func TestTheKillMatrixHasAllBugs(t *testing.T) {
 	for _, b := range mustAll(t) {
 		names = append(names, b.Name)
 	}
+	slices.Sort(rows)
+	slices.Sort(names)
 	if !slices.Equal(rows, names) {
 		t.Errorf("the page has the bugs %v, sim/bugs has %v", rows, names)
 	}

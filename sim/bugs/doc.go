@@ -28,6 +28,12 @@
 // seed well. The score is that of the search; the scenarios, which were written
 // by people who knew the bugs, are shown beside it.
 //
+// The bugs in this folder were known while the rules were written, so their score
+// is too good. Those in the folder blind were written without a look at the
+// simulator, and no rule or run may be tuned for them:
+//
+//	go run ./cmd/sim bugs -dir sim/bugs/blind -seeds 300 -scenarios=false
+//
 // Some rules look at what comes of it all in the end: where random faults strike,
 // a nearer rule sees a slip first. A bug that is there for such a rule has a story
 // of its own, in which that rule is the first to see it; to plant the bug fails
@@ -67,9 +73,6 @@
 //     never asks for more than one.
 //   - A segment of the log that is dropped one entry too early: the snapshot
 //     covers that entry, which was kept for slow followers only.
-//   - A new segment before the old one is synced: only a crash in the middle of
-//     that one operation shows it. The tests of package wal enumerate those; here,
-//     crashes come between operations.
 //   - A snapshot installed over a log that reaches further: a leader sends one
 //     only to a server whose log ends, or differs, before it, and on a connection
 //     that keeps the order nothing overtakes it.

@@ -206,10 +206,10 @@ func (c *claims) Sampled(a Agent) {
 		if !known || told.reaped || told.state != m.State && !(told.state.Live() && m.State.Live()) || m.State.Live() && !describedAlike(told.member, m) {
 			c.Fail(ruleLists, on(a.Host(), h), "%s has %+v, and its last event said %+v", a.Host().Name(), m, told.member)
 		}
-		// A restarted agent may use an incarnation again, until it has joined.
-		if other := h.Agent(); other != nil && m.State.Live() && other.Self().Incarnation == m.Incarnation && other.Self().ID == m.ID &&
+		// A restarted agent may use an incarnation again, and a suspicion has no description.
+		if other := h.Agent(); other != nil && m.State == swim.Alive && other.Self().Incarnation == m.Incarnation && other.Self().ID == m.ID &&
 			h.Starts() == 1 && !describedAlike(other.Self(), m) {
-			c.Fail(ruleLists, on(a.Host(), h), "%s has %+v, which is %+v", a.Host().Name(), m, other.Self())
+			c.Fail(ruleLists, on(a.Host(), h), "the list of %s has %+v, but that member says of itself %+v", a.Host().Name(), m, other.Self())
 		}
 		// Its clock may be slow, and each agent that hears of the end late counts from then.
 		if keep := a.Gossip().ReapAfter; !m.State.Live() && c.Now()-told.at > keep+keep/8 && a.Host().Well(told.at) {
@@ -240,7 +240,7 @@ func (c *claims) Quiet() {
 		for _, other := range agents(c) {
 			self := other.Self()
 			if m, known := a.Member(self.Name); known && m.State == swim.Alive && m.Incarnation == self.Incarnation && m.ID == self.ID && !describedAlike(m, self) && !c.Early(ruleLists, boundRejoin) {
-				c.Fail(ruleLists, on(a.Host(), other.Host()), "%s has %+v, which is %+v", a.Host().Name(), m, self)
+				c.Fail(ruleLists, on(a.Host(), other.Host()), "the list of %s has %+v, but that member says of itself %+v", a.Host().Name(), m, self)
 			}
 		}
 	}

@@ -21,11 +21,17 @@
 // To add a rule, declare it, write a method that compares what happened with what
 // may happen, and call Fail. A new type also takes a line in [New].
 //
+// Some checkers run only in strict runs ([Checkers.Strict]). They compare each message
+// and each timer with what the protocol says: messages.go and leases.go for Raft,
+// claims.go and periods.go for gossip, registry.go for an agent's checks, and upkeep.go
+// for what servers do on their own.
+//
 // # Where to begin
 //
 //	leader.go   the shortest complete checker
 //	disk.go     what each disk should hold; most rules about Raft read the logs there
 //	log.go      the committed log of each cluster
 //	keys.go     what that log makes of the keys; answers to clients are compared with it
+//	stores.go   the log applied once more, beside package model
 //	bounds.go   how long it may take until what is promised is true
 package check

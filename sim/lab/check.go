@@ -43,7 +43,13 @@ func (c checker) checkScripts(ctx context.Context) error {
 	}
 	try := func(what, pattern string, limit time.Duration) error {
 		out, err := run(ctx, limit, filepath.Join(c.dir, c.pkg), program, "-test.run", pattern, "-test.failfast")
-		return c.verdict(err, what, c.firstProblem(out), fmt.Sprintf("go test ./%s -run '%s'", c.pkg, pattern))
+		problem := c.firstProblem(out)
+		if m := failedScript.FindStringSubmatch(out); m != nil {
+			pattern = "TestScripts/^" + m[1] + "$"
+			script := short(filepath.Join(c.dir, c.pkg, "testdata", m[1]+".txt"))
+			problem = fmt.Sprintf("%s\n\nThe first comment in %s explains the case.", strings.TrimSpace(problem), script)
+		}
+		return c.verdict(err, what, problem, fmt.Sprintf("go test ./%s -run '%s'", c.pkg, pattern))
 	}
 	for i, name := range c.scripts {
 		what := fmt.Sprintf("script %d of %d: %s/testdata/%s.txt", i+1, len(c.scripts), c.pkg, name)
@@ -103,10 +109,11 @@ func (c checker) verdict(err error, what, problem, again string) error {
 }
 
 var (
-	testMessage = regexp.MustCompile(`(?m)^ +\w+\.go:\d+: `)
-	testEnd     = regexp.MustCompile(`(?m)^(FAIL|panic: | *--- FAIL)`)
-	panicked    = regexp.MustCompile(`(?m)^panic: (.*?)(?: \[recovered.*)?$`)
-	ownFrame    = regexp.MustCompile(`lab\.go:\d+`)
+	testMessage  = regexp.MustCompile(`(?m)^ +\w+\.go:\d+: `)
+	testEnd      = regexp.MustCompile(`(?m)^(FAIL|panic: | *--- FAIL)`)
+	panicked     = regexp.MustCompile(`(?m)^panic: (.*?)(?: \[recovered.*)?$`)
+	failedScript = regexp.MustCompile(`--- FAIL: TestScripts/(\S+)`)
+	ownFrame     = regexp.MustCompile(`lab\.go:\d+`)
 )
 
 // firstProblem shortens the output of a script to its first difference or its panic.

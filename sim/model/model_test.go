@@ -15,11 +15,13 @@ import (
 type run struct {
 	*testing.T
 	*Replay
-	rng *rand.Rand
+	rng     *rand.Rand
+	log     []state.Entry
+	results []state.Result
 }
 
 func newRun(t *testing.T, seed uint64) *run {
-	return &run{t, NewReplay(state.NewMachine().View), rand.New(rand.NewPCG(seed, 1))}
+	return &run{t, NewReplay(state.NewMachine().View), rand.New(rand.NewPCG(seed, 1)), nil, nil}
 }
 
 func (r *run) must(p *Problem) {
@@ -36,6 +38,7 @@ func (r *run) apply(command []byte) state.Result {
 		r.Fatal(err)
 	}
 	wake()
+	r.log, r.results = append(r.log, state.Entry{Index: v.Index, Command: command}), append(r.results, result)
 	r.must(r.Step(command, v, result))
 	return result
 }
@@ -77,6 +80,25 @@ func TestTheStoresAgreeWithTheModel(t *testing.T) {
 	}
 	if ends[Done] < 6000 || ends[Unmet] < 600 || ends[Refused] < 600 {
 		t.Errorf("the commands end as %v, which leaves one side untested", ends)
+	}
+}
+
+func TestBatchesChangeNoResultAndNoAnswer(t *testing.T) {
+	for seed := range uint64(10) {
+		r := newRun(t, seed)
+		for range 400 {
+			r.apply(Draw(r.rng, r.view).Encode())
+		}
+		m := state.NewMachine()
+		for at := 0; at < len(r.log); {
+			batch := r.log[at:min(at+1+r.rng.IntN(8), len(r.log))]
+			results, _, err := m.Apply(batch)
+			if want := r.results[at : at+len(batch)]; err != nil || !same(results, want) {
+				t.Fatalf("seed %d, from index %d on: got %+v, %v; want %+v", seed, at+1, results, err, want)
+			}
+			at += len(batch)
+		}
+		r.must(Compare(m.View, r.view))
 	}
 }
 

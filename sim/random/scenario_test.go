@@ -8,13 +8,13 @@ import (
 	"praetor/sim/world"
 )
 
-// TestEverySequenceAndKindIsDrawn: of a thousand seeds each focus comes to all
+// TestEverySequenceAndKindIsDrawn: in two thousand seeds each focus comes to all
 // that it is made of.
 func TestEverySequenceAndKindIsDrawn(t *testing.T) {
 	texts := map[Focus]string{}
 	for f := range Focuses {
 		var all strings.Builder
-		for seed := range uint64(1000) {
+		for seed := range uint64(2000) {
 			all.WriteString(Scenario(Focus(f), seed).Text)
 		}
 		texts[Focus(f)] = all.String()
@@ -25,6 +25,7 @@ func TestEverySequenceAndKindIsDrawn(t *testing.T) {
 		"restart longest", "mark a-learner-catches-up", "mark a-follower-needs-a-snapshot", "restores snapshot", "uses the configuration", "keys=1 think=5ms", "isolate leader,n", "agents ", "services ", "lookups ", "lockers ",
 		"wipe n", "at=install", "wait 17m", "catalog-register tea", "servers 4 expect=3", "mix=txn", "fire e1", "queries=1", "keys=12", "mix=stale-watch", "clog all -> it", "wait 240s",
 		"partition ring", "clog", "pause leader", "cpu", "bounce", "burst=", "reorder=", "tail=", "flip=", "garble=", "reset=", "bandwidth=",
+		"users ", "restores=1", "flood", "tamper ", "reload ", "prune=1", "reap=", "expect voters", "at 20m", "datacenters 3", "tokens ",
 	} {
 		if !strings.Contains(texts[All], word) {
 			t.Errorf("no random scenario has %q", word)
@@ -48,7 +49,7 @@ func TestEverySequenceAndKindIsDrawn(t *testing.T) {
 // TestRunsFromAMarkComeToAnEnd: what a scenario leaves at its mark recovers.
 func TestRunsFromAMarkComeToAnEnd(t *testing.T) {
 	for _, so := range situations() {
-		s, err := scenario.Parse("marked", strings.Join(so.lines, "\n")+"\nat 1s crash leader\nat 5s recover quorum\nprogress\nrecover all\nprogress\nquiet 30s")
+		s, err := scenario.Parse("marked", "strict\n"+strings.Join(so.lines, "\n")+"\nat 1s crash leader\nat 5s recover quorum\nprogress\nrecover all\nprogress\nquiet 30s")
 		if err != nil {
 			t.Fatal(err)
 		}

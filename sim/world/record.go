@@ -181,7 +181,7 @@ func (w *world) stalls(sent int) {
 func (w *world) ticks(h *host) { w.begins(h, story.Tick, "a deadline is due") }
 
 // syncs records that a host's disk has made its writes durable.
-func (w *world) syncs(h *host) { w.begins(h, story.Sync, "what was written is durable") }
+func (w *world) syncs(h *host) { w.begins(h, story.Sync, "has synced its writes") }
 
 func (w *world) begins(h *host, kind story.Kind, text string) {
 	if w.record != nil {
