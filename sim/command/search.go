@@ -29,9 +29,7 @@ func (c Command) search(args []string) error {
 		return err
 	}
 	s.Limit, s.Progress = time.Duration(*seconds*float64(time.Second)), c.Progress
-	if err := s.Run(); err != nil {
-		return err
-	}
+	s.Run()
 	report := s.Report
 	if *asJSON {
 		report = s.ReportJSON

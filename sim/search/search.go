@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"time"
@@ -31,12 +32,10 @@ type Search struct {
 	ledger     fault.Ledger // the faults of all runs
 	mismatches int
 	failures   []*world.Failure
-	err        error // why a scenario could not be played
 }
 
-// Run plays random scenarios until one fails or the limit is reached. It
-// returns an error only if a scenario cannot be played.
-func (s *Search) Run() error {
+// Run plays random scenarios until one fails or the limit is reached.
+func (s *Search) Run() {
 	start := time.Now()
 	InOrder(s.Workers, func(i int) func() bool {
 		if uint64(i) >= s.Seeds || s.Limit > 0 && time.Since(start) > s.Limit {
@@ -48,7 +47,7 @@ func (s *Search) Run() error {
 			if s.Progress != nil {
 				fmt.Fprintf(s.Progress, "\rseed %d: %d events, %d failures ", played.seed, s.counts.Events, len(s.failures))
 			}
-			return s.err == nil && (s.KeepGoing || len(s.failures) == 0)
+			return s.KeepGoing || len(s.failures) == 0
 		}
 	})
 	if s.Progress != nil {
@@ -58,7 +57,6 @@ func (s *Search) Run() error {
 	if err := s.ledger.Verdict(); err != nil && len(s.failures) == 0 {
 		s.failures = append(s.failures, &world.Failure{Rule: "faults fire as configured", Detail: "in all runs together: " + err.Error()})
 	}
-	return s.err
 }
 
 // Failed reports whether a run broke a rule, or differed when it was played
@@ -70,15 +68,19 @@ type played struct {
 	seed     uint64
 	result   world.Result
 	mismatch bool // the second run differed from the first
-	err      error
 }
 
 // play plays one seed. It is called from several goroutines.
 func (s *Search) play(seed uint64) played {
 	p := played{seed: seed}
 	scenario := random.Scenario(s.Focus, seed)
-	if p.result, p.err = world.Play(scenario, world.Options{Program: s.Program, Seed: seed}); p.err != nil {
-		p.err = fmt.Errorf("seed %d: %w", seed, p.err)
+	var err error
+	if p.result, err = world.Play(scenario, world.Options{Program: s.Program, Seed: seed}); err != nil {
+		// Correct code can do every step of a random scenario.
+		p.result.Failure = &world.Failure{
+			Rule: "the scenario makes sense", Seed: seed, At: p.result.Virtual, Detail: err.Error(),
+			Replay: fmt.Sprintf("%s run %s -seed %d", cmp.Or(s.Program, world.InRepository), scenario.Name, seed),
+		}
 	} else if s.Twice {
 		again, err := world.Play(scenario, world.Options{Seed: seed})
 		p.mismatch = err != nil || again.Hash != p.result.Hash
@@ -88,9 +90,6 @@ func (s *Search) play(seed uint64) played {
 
 // take adds the result of one run to the totals.
 func (s *Search) take(p played) {
-	if s.err = p.err; p.err != nil {
-		return
-	}
 	s.seen++
 	s.virtual += p.result.Virtual
 	s.counts.Add(p.result.Counts)
