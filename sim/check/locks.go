@@ -110,7 +110,8 @@ func (s *lockStep) ends() {
 // lost judges what became of a key whose holder has ended.
 func (s *lockStep) lost(x *kv.Session, key string) {
 	e, _ := s.next.KV.Get(key, nil)
-	if x.Behavior == kv.BehaviorDelete && e != nil || x.Behavior == kv.BehaviorRelease && (e == nil || e.Session != "") {
+	wrong := x.Behavior == kv.BehaviorDelete && e != nil || x.Behavior == kv.BehaviorRelease && (e == nil || e.Session != "")
+	if restored := s.next.Ahead != s.prev.Ahead; wrong && !restored {
 		s.Fail(ruleBehavior, nil, "session %s, which said %s, ended at index %d, and %s is %+v", x.ID, x.Behavior, s.index(), key, e)
 	}
 	d, delayed := s.next.KV.Delay(key)
