@@ -32,6 +32,9 @@ func (c Command) Encode() []byte {
 // Decode is the inverse of Encode. ok is false for a command of another kind.
 func Decode(b []byte) (c Command, ok bool) {
 	_, payload, err := state.SplitCommand(b, state.NewestLevel)
+	if err != nil {
+		return c, false
+	}
 	switch state.CommandName(b) {
 	case "kvs":
 		c.KV = new(kv.Command)
