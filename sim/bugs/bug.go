@@ -75,7 +75,7 @@ func In(dir fs.FS) ([]Bug, error) {
 //	-	advanced := index > r.log.commit && r.log.matches(index, r.hard.Term)
 //	+	advanced := index > r.log.commit
 //
-// Who does not know the simulator leaves out section, checker and scope.
+// The lines section, checker and scope are optional.
 // A line "rare: " with the reason may follow the scope. Then may come a story, a
 // scenario in which the checker sees the bug before all others do:
 //

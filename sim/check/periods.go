@@ -176,7 +176,7 @@ func (c *periods) probe(a Agent, p *period, out []sent) {
 	asks := p.target != "" && p.half > 0 && a.Now() >= p.half
 	if asks {
 		p.half = 0
-		c.asks(a, p, helpers)
+		c.checkHelpers(a, p, helpers)
 	}
 	if (now.Probes.Streams > was.Probes.Streams) != asks {
 		c.Fail(rulePeriod, on(a.Host()), "%s pings over a stream: %v; the timeout of its probe has just passed: %v", name, !asks, asks)
@@ -218,8 +218,9 @@ func (c *periods) begins(a Agent, p *period, out []sent) {
 	}
 }
 
-// asks checks whom an agent asks for help: other members that are alive, up to IndirectChecks.
-func (c *periods) asks(a Agent, p *period, helpers []netip.AddrPort) {
+// checkHelpers checks the members that an agent sends a ping-req to. They must be other
+// live members, and there may be at most IndirectChecks of them.
+func (c *periods) checkHelpers(a Agent, p *period, helpers []netip.AddrPort) {
 	able := slices.DeleteFunc(a.Members(), func(m swim.Member) bool {
 		return m.State != swim.Alive || m.Name == p.target || m.Name == a.Host().Name()
 	})
