@@ -1,0 +1,132 @@
+package memnet
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var addrA, addrB = netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.0.0.2")
+
+// pair is two hosts and a connection from a to port 1 of b.
+type pair struct {
+	*Net
+	a, b           *Host
+	client, server net.Conn
+}
+
+func withPair(t *testing.T, test func(*testing.T, pair)) {
+	synctest.Test(t, func(t *testing.T) {
+		n := New(1)
+		p := pair{Net: n, a: n.Boot(addrA), b: n.Boot(addrB)}
+		l, _ := p.b.Listen("tcp", "127.0.0.2:1")
+		p.b.Listen("tcp", "127.0.0.2:2")
+		p.client, _ = p.a.DialContext(t.Context(), "tcp", "127.0.0.2:1")
+		p.server, _ = l.Accept()
+		test(t, p)
+	})
+}
+
+// read returns what arrives on c within d, and the error that ended the reading.
+func read(c net.Conn, d time.Duration) (string, error) {
+	c.SetReadDeadline(time.Now().Add(d))
+	b, err := io.ReadAll(c)
+	return string(b), err
+}
+
+func wantRead(t *testing.T, c net.Conn, d time.Duration, want string, wantErr error) {
+	t.Helper()
+	if got, err := read(c, d); got != want || !errors.Is(err, wantErr) {
+		t.Errorf("read %q, %v; want %q, %v", got, err, want, wantErr)
+	}
+}
+
+func (p pair) dial(address string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	_, err := p.a.DialContext(ctx, "tcp", address)
+	return err
+}
+
+func TestAOneWayPartitionDeliversTheRequestButNotTheResponse(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		heal := p.Add(Rule{From: addrB, To: addrA, Loss: 1})
+		p.client.Write([]byte("request"))
+		p.client.Write([]byte("next"))
+		wantRead(t, p.server, time.Second, "request", os.ErrDeadlineExceeded)
+		p.server.Write([]byte("response"))
+		wantRead(t, p.client, 2500*time.Millisecond, "", os.ErrDeadlineExceeded)
+		if n := p.client.(*conn).Retransmits(); n != 4 {
+			t.Errorf("%d retransmissions after 3.5 s, want 4", n)
+		}
+		heal()
+		wantRead(t, p.client, 4*time.Second, "response", os.ErrDeadlineExceeded)
+		wantRead(t, p.server, time.Second, "next", os.ErrDeadlineExceeded)
+	})
+}
+
+func TestAPartitionOfOnePortSparesTheOthers(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.Add(Rule{To: addrB, Port: 1, Loss: 1})
+		if err := p.dial("127.0.0.2:1"); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("dial the blocked port: %v", err)
+		}
+		if err := p.dial("127.0.0.2:2"); err != nil {
+			t.Errorf("dial another port: %v", err)
+		}
+		p.client.Write([]byte("x"))
+		wantRead(t, p.client, time.Hour, "", syscall.ETIMEDOUT)
+	})
+}
+
+func TestLossDropsDatagramsButOnlyDelaysStreams(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.Add(Rule{Loss: 0.2, Delay: time.Second})
+		in, _ := p.b.ListenUDP(netip.AddrPortFrom(addrB, 3))
+		out, _ := p.a.DialContext(t.Context(), "udp", "127.0.0.2:3")
+		var want []byte
+		for i := range byte(200) {
+			want = append(want, i)
+			out.Write([]byte{i})
+			p.client.Write([]byte{i})
+		}
+		p.client.Close()
+		wantRead(t, p.server, time.Second, "", os.ErrDeadlineExceeded)
+		wantRead(t, p.server, time.Hour, string(want), nil)
+		if got, _ := read(in.(net.Conn), time.Second); len(got) < 140 || len(got) > 180 {
+			t.Errorf("%d of 200 datagrams arrived, want about 160", len(got))
+		}
+	})
+}
+
+func TestPeersNoticeAKilledProcessAtOnce(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.server.Write([]byte("last"))
+		p.b.Kill()
+		wantRead(t, p.client, time.Millisecond, "last", nil)
+		if err := p.dial("127.0.0.2:1"); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("dial: %v", err)
+		}
+	})
+}
+
+func TestAMachineWithoutPowerIsSilentUntilItBoots(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		p.server.Write([]byte("never sent"))
+		p.b.PowerOff()
+		p.client.Write([]byte("x"))
+		if err := p.dial("127.0.0.2:1"); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("dial: %v", err)
+		}
+		wantRead(t, p.client, time.Second, "", os.ErrDeadlineExceeded)
+		p.Boot(addrB)
+		wantRead(t, p.client, time.Second, "", syscall.ECONNRESET)
+	})
+}

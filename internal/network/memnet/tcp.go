@@ -1,0 +1,188 @@
+package memnet
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// TCP's retransmission timeout doubles from the first value up to the second, as on
+// Linux. After maxRetransmits attempts, about 15 minutes, the connection fails.
+const (
+	minRetransmit  = 200 * time.Millisecond
+	maxRetransmit  = 2 * time.Minute
+	maxRetransmits = 15
+)
+
+// conn is one end of a TCP connection.
+type conn struct {
+	socket
+	peer *conn
+	err  syscall.Errno // why the connection has failed, or 0
+
+	received bytes.Buffer // arrived, but not read yet
+	eof      bool         // the peer's FIN has arrived
+
+	unacked     []segment // in order; a timer is pending for the first one
+	retransmits int       // of the first one
+	finSent     bool
+}
+
+// segment is the data of one Write, or the FIN that ends the stream.
+type segment struct {
+	data      []byte
+	fin       bool
+	arrives   time.Time
+	lost      bool // this transmission is dropped
+	delivered bool // an earlier transmission arrived, but its acknowledgment was dropped
+}
+
+func newConn(h *Host, local netip.AddrPort) *conn {
+	c := new(conn)
+	c.init(h, local)
+	h.conns = append(h.conns, c)
+	return c
+}
+
+// Read implements net.Conn.
+func (c *conn) Read(b []byte) (int, error) {
+	c.ready.L.Lock()
+	defer c.ready.L.Unlock()
+	err := c.wait(func() bool { return len(b) == 0 || c.received.Len() > 0 || c.eof || c.err != 0 })
+	switch {
+	case err != nil:
+	case len(b) == 0 || c.received.Len() > 0:
+		return c.received.Read(b)
+	case c.eof:
+		return 0, io.EOF
+	default:
+		err = os.NewSyscallError("read", c.err)
+	}
+	return 0, c.opError("read", err)
+}
+
+// Write implements net.Conn. It never blocks.
+func (c *conn) Write(b []byte) (int, error) {
+	c.ready.L.Lock()
+	defer c.ready.L.Unlock()
+	err := c.check(c.writeDeadline)
+	if err == nil && (c.err != 0 || c.finSent) {
+		err = os.NewSyscallError("write", syscall.EPIPE)
+	}
+	if err != nil {
+		return 0, c.opError("write", err)
+	}
+	if len(b) > 0 {
+		c.send(segment{data: slices.Clone(b)})
+	}
+	return len(b), nil
+}
+
+func (c *conn) opError(op string, err error) error {
+	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+}
+
+// send queues a segment behind those that are not acknowledged yet.
+func (c *conn) send(s segment) {
+	c.launch(&s, 0)
+	if c.unacked = append(c.unacked, s); len(c.unacked) == 1 {
+		c.host.net.after(time.Until(s.arrives), c.advance)
+	}
+}
+
+// launch decides the fate of a transmission of s that begins after the given wait.
+func (c *conn) launch(s *segment, wait time.Duration) {
+	delay, lost := c.host.net.transmit(c.local.Addr(), c.peer.local)
+	s.arrives, s.lost = time.Now().Add(wait+delay), lost
+}
+
+// advance delivers the segments that are due, and sets the timer for the next one.
+func (c *conn) advance() {
+	for len(c.unacked) > 0 {
+		s := &c.unacked[0]
+		if wait := time.Until(s.arrives); wait > 0 {
+			c.host.net.after(wait, c.advance)
+			return
+		}
+		if c.retransmits > 0 { // under the rules that apply now, not those when the timer was set
+			_, s.lost = c.host.net.transmit(c.local.Addr(), c.peer.local)
+		}
+		switch acked := c.arrive(s); {
+		case c.err != 0:
+		case acked:
+			c.unacked, c.retransmits = slices.Delete(c.unacked, 0, 1), 0
+		case c.retransmits == maxRetransmits:
+			c.fail(syscall.ETIMEDOUT)
+		default:
+			c.launch(s, min(minRetransmit<<c.retransmits, maxRetransmit))
+			c.retransmits++
+		}
+	}
+}
+
+// arrive hands s to the peer, and reports whether the acknowledgment gets back. A peer
+// that no longer knows the connection responds with a reset instead.
+func (c *conn) arrive(s *segment) (acked bool) {
+	n, p := c.host.net, c.peer
+	if s.lost || n.hosts[p.local.Addr()] == nil {
+		return false
+	}
+	_, lost := n.transmit(p.local.Addr(), c.local)
+	switch {
+	case p.err != 0 || p.closed && !s.fin && len(p.unacked) == 0:
+		if !lost {
+			c.fail(syscall.ECONNRESET)
+		}
+		return false
+	case !s.delivered && !p.closed:
+		p.received.Write(s.data)
+		p.eof, s.delivered = s.fin, true
+		p.ready.Broadcast()
+	}
+	return !lost
+}
+
+// fail ends the connection at this end without notifying the peer.
+func (c *conn) fail(err syscall.Errno) {
+	c.err, c.unacked = err, nil
+	c.ready.Broadcast()
+}
+
+// Retransmits returns how often the oldest unacknowledged segment has been
+// retransmitted, as TCP_INFO does on Linux.
+func (c *conn) Retransmits() int {
+	c.ready.L.Lock()
+	defer c.ready.L.Unlock()
+	return max(0, c.retransmits-1) // the last one is still waiting for its timer
+}
+
+// CloseWrite ends the stream to the peer, like [net.TCPConn.CloseWrite].
+func (c *conn) CloseWrite() error { return c.closeWith(c.sendFIN) }
+
+func (c *conn) sendFIN() {
+	if !c.finSent && c.err == 0 {
+		c.finSent = true
+		c.send(segment{fin: true})
+	}
+}
+
+// Close implements net.Conn. Data that was written is still delivered.
+func (c *conn) Close() error { return c.closeWith(c.close) }
+
+func (c *conn) close() {
+	c.sendFIN()
+	c.closed = true
+	c.host.conns = slices.DeleteFunc(c.host.conns, func(other *conn) bool { return other == c })
+	c.ready.Broadcast()
+}
+
+// LocalAddr implements net.Conn.
+func (c *conn) LocalAddr() net.Addr { return net.TCPAddrFromAddrPort(c.local) }
+
+// RemoteAddr implements net.Conn.
+func (c *conn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.peer.local) }
