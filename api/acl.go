@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"praetor/internal/acl"
+	"praetor/internal/entropy"
 	"praetor/internal/radix"
 	"praetor/internal/state"
 )
@@ -187,7 +188,7 @@ func takeID(c *call, r acl.Row, id *string) error {
 
 func (a *API) newID() string {
 	seed := a.cfg.Seed()
-	return uuid([16]byte(seed[:]))
+	return entropy.UUID([16]byte(seed[:]))
 }
 
 // withFields is a body that decodeFields reads into v.

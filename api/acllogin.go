@@ -14,6 +14,7 @@ import (
 	"praetor/api/filter"
 	"praetor/internal/access/login"
 	"praetor/internal/acl"
+	"praetor/internal/network"
 	"praetor/internal/radix"
 )
 
@@ -56,7 +57,7 @@ func (a *API) methodPut(c *call) (any, error) {
 			m.Type, op = cmp.Or(m.Type, old.Type), acl.OpUpdate
 		}
 	}
-	switch _, err := login.New(m.Type, m.Config); {
+	switch _, err := login.New(a.cfg.Access.Network, m.Type, m.Config); {
 	case err != nil:
 		return nil, fmt.Errorf("Invalid Auth Method: %w", err)
 	case a.cfg.Access.Secondary() && !a.cfg.Access.CopyTokens:
@@ -93,7 +94,7 @@ func (a *API) bindingPut(c *call) (any, error) {
 		return nil, errors.New("Invalid Binding Rule: no BindName is set")
 	}
 	if m := acl.Get[*acl.AuthMethod](s, b.AuthMethod, nil); m != nil { // if not, the store refuses
-		verifier, err := a.logins.verifier(m)
+		verifier, err := a.logins.verifier(a.cfg.Access.Network, m)
 		if err != nil {
 			return nil, err
 		}
@@ -149,11 +150,11 @@ type verifier struct {
 	hash []byte // of the auth method
 }
 
-func (l *logins) verifier(m *acl.AuthMethod) (login.Method, error) {
+func (l *logins) verifier(n network.Network, m *acl.AuthMethod) (login.Method, error) {
 	if v, ok := l.byName.Load(m.Name); ok && bytes.Equal(v.(verifier).hash, m.Hash) {
 		return v.(verifier), nil
 	}
-	v, err := login.New(m.Type, m.Config)
+	v, err := login.New(n, m.Type, m.Config)
 	if err == nil {
 		l.byName.Store(m.Name, verifier{v, m.Hash})
 	}
@@ -181,7 +182,7 @@ func (a *API) aclLogin(c *call) (any, error) {
 	if m == nil {
 		return nil, fmt.Errorf("%w: auth method %.128q not found", acl.ErrNotFound, body.AuthMethod)
 	}
-	verifier, err := a.logins.verifier(m)
+	verifier, err := a.logins.verifier(a.cfg.Access.Network, m)
 	if err != nil {
 		return nil, err
 	}

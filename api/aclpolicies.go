@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 
 	"praetor/internal/acl"
+	"praetor/internal/entropy"
 	"praetor/internal/radix"
 )
 
@@ -87,6 +88,6 @@ func templatePreview(c *call) (any, error) {
 		return nil, Invalidf("%v", err)
 	}
 	sum := sha256.Sum256([]byte(rules))
-	id := uuid([16]byte(sum[:]))
+	id := entropy.UUID([16]byte(sum[:]))
 	return acl.Policy{ID: id, Name: "synthetic-policy-" + id, Description: "made from " + t.TemplateName, Rules: rules}, nil
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"strings"
@@ -13,6 +12,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/access"
+	"praetor/internal/entropy"
 	"praetor/kv"
 )
 
@@ -94,7 +94,7 @@ func New(cfg Config) *API {
 	cfg.MaxValue = cmp.Or(cfg.MaxValue, kv.DefaultMaxValue)
 	cfg.MaxTxn = cmp.Or(cfg.MaxTxn, maxTxn)
 	if cfg.Jitter == nil {
-		cfg.Jitter = rand.N[time.Duration]
+		cfg.Jitter = entropy.Source{}.Duration
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -104,7 +104,7 @@ func New(cfg Config) *API {
 		cfg.Context = context.Background()
 	}
 	if cfg.Seed == nil {
-		cfg.Seed = systemSeed
+		cfg.Seed = entropy.Source{}.Seed
 	}
 	if cfg.Elsewhere == nil {
 		cfg.Elsewhere = func(context.Context) (none catalog.Elsewhere) { return none }

@@ -2,9 +2,7 @@ package api
 
 import (
 	"cmp"
-	crand "crypto/rand"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
@@ -239,18 +237,6 @@ func (a *API) introduced(r *http.Request) *http.Request {
 func asker(c *call) catalog.Asker {
 	addr, _ := netip.ParseAddr(c.r.Header.Get(headerClient)) // the zero Addr means unknown
 	return catalog.Asker{Near: c.q.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
-}
-
-// systemSeed returns random bytes from the system.
-func systemSeed() (seed [32]byte) {
-	crand.Read(seed[:]) // never fails
-	return seed
-}
-
-// uuid makes a UUID (RFC 9562, version 4) from random bytes.
-func uuid(b [16]byte) string {
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }
 
 // QueryBody is the body of POST /v1/query and of PUT /v1/query/:id.

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -69,7 +68,7 @@ const (
 // last write restores it. If the answer is an error, nothing has changed,
 // unless the outcome of that last write is unknown.
 func (a *API) snapshotRestore(c *call) (any, error) {
-	u := newUpload(a.cfg.Store.Level())
+	u := newUpload(a.cfg.Store.Level(), a.cfg.Seed())
 	var failed error
 	_, err := archive.Scan(c.r.Body, func(saved io.Reader, size int64) error {
 		saved, size, old, err := consul.Convert(saved, size)
@@ -114,9 +113,7 @@ type upload struct {
 
 // newUpload returns an upload that uses the newest commands that all servers
 // know.
-func newUpload(level state.Level) *upload {
-	var random [8]byte
-	_, _ = rand.Read(random[:]) // never fails
+func newUpload(level state.Level, random [32]byte) *upload {
 	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, sum: sha256.New()}
 	if level < state.BackupLevel {
 		u.begin, u.part, u.last, u.abort = state.BeginRestoreCommand, state.RestorePartCommand, state.CommitRestoreCommand, state.AbortRestoreCommand

@@ -3,6 +3,7 @@ package dns
 import (
 	"context"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -80,6 +81,9 @@ type Recursion struct {
 	Strategy Strategy
 	Timeout  time.Duration // for each server; shorter if there are many, see Limits.Time
 	Exchange Exchange      // nil: NewServer provides one that uses the network
+
+	// Dial opens the sockets of that default Exchange. nil: those of the system.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // An Exchange sends one question to one server ("host:port") and waits for the

@@ -15,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/internal/metric"
+	"praetor/internal/network"
 )
 
 // Limits bounds the work of a Server. It refuses questions beyond the limits at
@@ -104,7 +105,7 @@ func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.
 		// The recursors share the time for a question, so that there is time
 		// for the last one.
 		share := limits.Time / time.Duration(max(1, len(cfg.Recursion.Servers)))
-		cfg.Recursion.Exchange = networkExchange(min(cfg.Recursion.Timeout, share))
+		cfg.Recursion.Exchange = networkExchange(cfg.Recursion, min(cfg.Recursion.Timeout, share))
 	}
 	cfg.Recursion.Exchange = s.gated(cfg.Recursion.Exchange)
 	var err error
@@ -250,13 +251,24 @@ func listen(addr string) (net.PacketConn, net.Listener, error) {
 }
 
 // networkExchange returns an Exchange with a timeout for each server.
-func networkExchange(timeout time.Duration) Exchange {
+func networkExchange(r Recursion, timeout time.Duration) Exchange {
+	dial := r.Dial
+	if dial == nil {
+		dial = network.System.DialContext
+	}
 	return func(ctx context.Context, q *dns.Msg, over Transport, server string) (*dns.Msg, error) {
 		client := &dns.Client{Net: "udp", Timeout: timeout, UDPSize: usualUDP}
 		if over == TCP {
 			client.Net = "tcp"
 		}
-		r, _, err := client.ExchangeContext(ctx, q, server)
-		return r, err
+		dialing, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		conn, err := dial(dialing, client.Net, server)
+		if err != nil {
+			return nil, err
+		}
+		defer conn.Close()
+		reply, _, err := client.ExchangeWithConnContext(ctx, q, &dns.Conn{Conn: conn, UDPSize: usualUDP})
+		return reply, err
 	}
 }

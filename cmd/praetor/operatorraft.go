@@ -179,7 +179,7 @@ Run it as the user that the agent runs as.`,
 }
 
 func raftRecover(c *invocation, dir string, show, yes bool) error {
-	r, err := agent.OpenRecovery(dir)
+	r, err := agent.OpenRecovery(dir, agent.LogDisk{})
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -90,9 +89,9 @@ func (g *Guard) SetUp(ctx context.Context) error {
 		return err
 	}
 	if s := g.Store.View().ACL; missing(s) && g.setUp.Load() == nil {
-		t := acl.Management(newID(), secret, "Initial Management Token", g.Now())
+		t := acl.Management(g.Rand.UUID(), secret, "Initial Management Token", g.Now())
 		if secret == "" {
-			t.SecretID = newID()
+			t.SecretID = g.Rand.UUID()
 		}
 		_, err := g.bootstrap(ctx, t, s.Bootstrap)
 		if err = errors.Join(err, g.Confirm(ctx)); missing(g.Store.View().ACL) { // if not, another server was faster
@@ -147,11 +146,4 @@ func (g *Guard) bootstrap(ctx context.Context, t *acl.Token, after uint64) (acl.
 		g.Log.Info("acl: made a management token", "accessor", t.AccessorID)
 	}
 	return row, err
-}
-
-// newID returns a random UUID.
-func newID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

@@ -2,7 +2,6 @@ package access
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/entropy"
+	"praetor/internal/network"
 	"praetor/internal/radix"
 	"praetor/internal/state"
 )
@@ -38,6 +39,8 @@ type Config struct {
 	KeepFirst func(secret string) error
 	Dir       string // the data directory, or ""
 	Now       func() time.Time
+	Network   network.Network // reaches the issuers of bearer tokens
+	Rand      entropy.Source
 	Log       *slog.Logger
 }
 
@@ -65,7 +68,7 @@ type Guard struct {
 
 // New returns a guard. On a server, call Run too.
 func New(c Config) *Guard {
-	return &Guard{Config: c, Own: rand.Text(), started: c.Now(), remote: remote{asking: map[acl.Digest]*question{}}}
+	return &Guard{Config: c, Own: c.Rand.UUID(), started: c.Now(), remote: remote{asking: map[acl.Digest]*question{}}}
 }
 
 // clock returns the time since the start. It is never 0.

@@ -35,6 +35,7 @@ func (a *Agent) buildAccess() error {
 		Node: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter, Primary: c.Primary,
 		AllowByDefault: c.DefaultPolicy == "allow", Trust: acl.Trust{TTL: c.TTL, Down: acl.DownPolicy(c.DownPolicy)},
 		KeyList: c.KeyList, CopyTokens: c.CopyTokens, Tokens: a.tokens, Dir: a.data.file(), Now: time.Now, Log: a.log,
+		Network: a.opts.Network, Rand: a.opts.Rand,
 	}
 	if a.driver == nil {
 		g.Ask = a.remote.RoundTrip

@@ -2,11 +2,8 @@ package agent
 
 import (
 	"context"
-	cryptorand "crypto/rand"
-	"encoding/binary"
 	"errors"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -25,6 +22,9 @@ import (
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/agent/transport"
 	"praetor/internal/agent/trust"
+	"praetor/internal/entropy"
+	"praetor/internal/network"
+	"praetor/internal/slowlock"
 	"praetor/raft/wal"
 )
 
@@ -38,6 +38,13 @@ type Options struct {
 	Reload func() (*config.Config, []string, error)
 	// Listener, if it is not nil, is one more listener for the HTTP API.
 	Listener net.Listener
+
+	// The remaining fields replace the outside world, so that tests can run an
+	// unmodified agent under injected faults. The zero values select the system's.
+
+	Network network.Network // opens every socket and resolves every name
+	Rand    entropy.Source  // provides every random number, except inside crypto/tls
+	LogDisk LogDisk         // holds a server's Raft log
 }
 
 // Agent is one running agent. Start starts it, and Stop stops it.
@@ -47,11 +54,10 @@ type Agent struct {
 	log        *slog.Logger
 	logStream  *telemetry.LogStream // lets clients listen to log
 	id         string
-	data       *dataDir       // nil if nothing is kept on disk
-	logDir     *wal.Directory // nil on a client, and if nothing is kept on disk
-	wal        *wal.WAL       // the log in logDir, or nil
-	guard      *gossip.Guard  // encrypts gossip
-	trust      *trust.Policy  // encrypts everything else
+	data       *dataDir      // nil if nothing is kept on disk
+	wal        *wal.WAL      // nil on a client, and if nothing is kept on disk
+	guard      *gossip.Guard // encrypts gossip
+	trust      *trust.Policy // encrypts everything else
 	lan        *gossip.Pool
 	wan        *gossip.Pool // nil on a client, or if it is switched off
 	federation *federation  // nil if wan is
@@ -71,7 +77,7 @@ type Agent struct {
 	tokens *access.Tokens
 	access *access.Guard // nil without access control
 
-	reloading sync.Mutex // held while the configuration changes
+	reloading slowlock.Mutex // held while the configuration changes
 
 	leaving   chan struct{} // closed when the agent has left on a request over HTTP
 	leaveOnce sync.Once
@@ -84,6 +90,9 @@ type Agent struct {
 // everything, and the error says what is wrong and what to do.
 func Start(opts Options) (_ *Agent, err error) {
 	tuneCollector()
+	if opts.Network == nil {
+		opts.Network = network.System
+	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a := &Agent{
 		cfg: opts.Config, opts: opts, logStream: new(telemetry.LogStream), cancel: cancel,
@@ -99,11 +108,11 @@ func Start(opts Options) (_ *Agent, err error) {
 		}
 	}()
 	if !a.cfg.Storage.Memory {
-		if a.data, err = openDataDir(a.cfg.Storage.Dir); err != nil {
+		if a.data, err = openDataDir(a.cfg.Storage.Dir, opts.LogDisk); err != nil {
 			return nil, err
 		}
 	}
-	if a.id, err = a.data.nodeID(a.cfg.Node.ID, a.cfg.Server.Enabled); err != nil {
+	if a.id, err = a.data.nodeID(a.cfg.Node.ID, a.cfg.Server.Enabled, opts.Rand); err != nil {
 		return nil, err
 	}
 	if a.guard, err = gossip.NewGuard(a.encryption(a.cfg.Node.Datacenter, gossip.RingLAN), a.log); err != nil {
@@ -157,21 +166,13 @@ func (a *Agent) buildServices(ctx context.Context, c loop.Clock) (err error) {
 	a.services, err = services.New(ctx, c, services.Options{
 		Local: local.Config{
 			Node: a.catalogNode(), OutputDelay: checks.OutputDelay,
-			OutputMax: checks.OutputMax, DiscardOutput: checks.DiscardOutput, Rand: newRand(),
+			OutputMax: checks.OutputMax, DiscardOutput: checks.DiscardOutput, Rand: a.opts.Rand.NewRand(),
 		},
 		Scripts: checks.Scripts, LocalScripts: checks.LocalScripts, TLS: a.trust.ForChecks,
+		Network: a.opts.Network, Rand: a.opts.Rand,
 		Dir: a.data.file(), Servers: a.cluster, Tokens: a.tokens, AgentToken: a.agentToken, Log: a.log,
 	}, a.cfg.Definitions.Services, a.cfg.Definitions.Checks)
 	return err
-}
-
-// newRand returns a random generator with a seed from the system. The cores
-// take all their randomness from a generator that they are given, so the
-// simulator can give them one with a fixed seed.
-func newRand() *rand.Rand {
-	var seed [16]byte
-	cryptorand.Read(seed[:])
-	return rand.New(rand.NewPCG(binary.LittleEndian.Uint64(seed[:8]), binary.LittleEndian.Uint64(seed[8:])))
 }
 
 // serve starts everything that build has created.
@@ -214,7 +215,7 @@ func (a *Agent) newAPI(ctx context.Context) http.Handler {
 		SessionTTLMin:     a.cfg.Limits.SessionTTLMin,
 		Rates:             rates(a.cfg.Limits.Rate),
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,
-		Gossip: a.gossip, Access: a.access,
+		Gossip: a.gossip, Access: a.access, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
 	}
 	if !a.cfg.Statsd.NoHost {
 		c.MetricsHost, _ = os.Hostname()
@@ -275,8 +276,14 @@ const stopTimeout = 3 * time.Second
 // Stop goes step by step. First, the agent accepts no new connections, so that
 // clients turn to another agent. Then a leader hands over to another server, so
 // that the writes under way can succeed. Then everything else ends.
-func (a *Agent) Stop() {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+func (a *Agent) Stop() { a.stop(stopTimeout) }
+
+// Abort stops the agent without waiting for requests or for a new leader. To
+// simulate a crash, a test first disconnects the agent's network and disk.
+func (a *Agent) Abort() { a.stop(0) }
+
+func (a *Agent) stop(timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	for _, s := range a.http {
 		go s.Shutdown(ctx)
@@ -303,9 +310,6 @@ func (a *Agent) closeFiles() {
 		if err := a.wal.Close(); err != nil && !errors.Is(err, wal.ErrClosed) {
 			a.log.Warn("log: close", "error", err)
 		}
-	}
-	if a.logDir != nil {
-		a.logDir.Close() // also unlocks it
 	}
 	a.data.close()
 }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
 
 	"praetor/internal/agent/services"
@@ -31,7 +30,7 @@ func (a *Agent) sendCoordinates(ctx context.Context) {
 	wait := coordinateFirst
 	for {
 		select {
-		case <-time.After(wait + rand.N(wait)):
+		case <-time.After(wait + a.opts.Rand.Duration(wait)):
 		case <-ctx.Done():
 			return
 		}

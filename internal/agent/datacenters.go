@@ -10,6 +10,7 @@ import (
 	"praetor/api"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/transport"
+	"praetor/internal/network"
 	"praetor/internal/roster"
 	"praetor/swim"
 )
@@ -20,6 +21,8 @@ type datacenters struct {
 	*transport.Datacenters
 	self string       // this server's name in the WAN pool
 	pool *gossip.Pool // nil if the server is not in the WAN pool
+
+	network network.Network
 }
 
 var _ api.Datacenters = (*datacenters)(nil)

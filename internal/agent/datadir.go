@@ -1,16 +1,19 @@
 package agent
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"praetor/internal/agent/durable"
+	"praetor/internal/entropy"
+	"praetor/raft"
+	"praetor/raft/wal"
 )
 
 // errLocked says that another process has locked a file.
@@ -29,10 +32,18 @@ var errLocked = errors.New("locked by another process")
 type dataDir struct {
 	path string
 	lock *os.File
+	log  LogDisk
+	raft *wal.Directory // the directory raft/ while the log is open in it
+}
+
+// LogDisk replaces the directory raft/ as the place of a server's log, if Disk is not nil.
+type LogDisk struct {
+	Disk    wal.Disk
+	Options wal.Options
 }
 
 // openDataDir locks the directory. It creates it if necessary.
-func openDataDir(path string) (*dataDir, error) {
+func openDataDir(path string, log LogDisk) (*dataDir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
@@ -42,7 +53,7 @@ func openDataDir(path string) (*dataDir, error) {
 	} else if err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	return &dataDir{path: path, lock: f}, nil
+	return &dataDir{path: path, lock: f, log: log}, nil
 }
 
 // file returns the path of a file in the directory. If nothing is kept on disk,
@@ -55,15 +66,38 @@ func (d *dataDir) file(elem ...string) string {
 }
 
 func (d *dataDir) close() {
-	if d != nil {
-		d.lock.Close() // also unlocks it
+	if d == nil {
+		return
 	}
+	if d.raft != nil {
+		d.raft.Close() // also unlocks it
+	}
+	d.lock.Close() // also unlocks it
+}
+
+// openLog opens the Raft log, or creates an empty one. Close the log before d.
+func (d *dataDir) openLog() (w *wal.WAL, stored raft.Stored, err error) {
+	disk := d.log.Disk
+	if disk == nil {
+		d.raft, err = wal.OSDisk(d.file("raft"))
+		disk = d.raft
+	}
+	if err == nil {
+		w, stored, err = wal.Open(disk, d.log.Options)
+	}
+	if err != nil {
+		return nil, stored, fmt.Errorf("open the log in %s: %w", d.file("raft"), err)
+	}
+	return w, stored, nil
 }
 
 // hasLog reports whether a server has written a log here.
 func (d *dataDir) hasLog() bool {
-	files, _ := filepath.Glob(d.file("raft", "*.wal"))
-	return len(files) > 0
+	names, _ := fs.Glob(os.DirFS(d.file("raft")), "*")
+	if d.log.Disk != nil {
+		names, _ = d.log.Disk.List()
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".wal") })
 }
 
 // refuseConsulLog returns an error if the directory belongs to a Consul server.
@@ -87,11 +121,11 @@ var uuidForm = regexp.MustCompile(`^[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}$`)
 // the data directory, or else a new one. The directory keeps it from then on. A
 // server with a log must keep the ID under which the log was written: its votes
 // and its place among the voters belong to that ID.
-func (d *dataDir) nodeID(configured string, server bool) (string, error) {
+func (d *dataDir) nodeID(configured string, server bool, random entropy.Source) (string, error) {
 	id := strings.ToLower(configured)
 	if d == nil {
 		if id == "" {
-			id = newUUID()
+			id = random.UUID()
 		}
 		return id, nil
 	}
@@ -107,15 +141,7 @@ func (d *dataDir) nodeID(configured string, server bool) (string, error) {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("node ID: %w", err)
 	case id == "":
-		id = newUUID()
+		id = random.UUID()
 	}
 	return id, durable.Replace(d.file("node-id"), []byte(id+"\n"))
-}
-
-// newUUID returns a random UUID (RFC 9562, version 4).
-func newUUID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
 }

@@ -31,7 +31,7 @@ func (a *Agent) dnsConfig() dns.Config {
 	for _, addr := range from.Recursors.Addrs {
 		c.Recursion.Servers = append(c.Recursion.Servers, addr.String())
 	}
-	c.Recursion.Timeout = from.Recursors.Timeout
+	c.Recursion.Timeout, c.Recursion.Dial = from.Recursors.Timeout, a.opts.Network.DialContext
 	if from.Recursors.Random {
 		c.Recursion.Strategy = dns.Random
 	}
@@ -43,7 +43,7 @@ func (a *Agent) newDNS(count int) error {
 	limits := dns.DefaultLimits()
 	limits.Connections = limit.SystemFiles().Dns(count, limits.Connections)
 	for range count {
-		s, err := dns.NewServer(a.dnsConfig(), dnsWithToken{a.lookups, a.tokens}, limits, newRand(), a.log)
+		s, err := dns.NewServer(a.dnsConfig(), dnsWithToken{a.lookups, a.tokens}, limits, a.opts.Rand.NewRand(), a.log)
 		if err != nil {
 			return fmt.Errorf("DNS: %w", err)
 		}

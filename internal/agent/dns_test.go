@@ -10,14 +10,16 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
 	"praetor/api"
 	"praetor/dns"
 	"praetor/internal/agent/config"
+	"praetor/internal/network"
 )
 
 // Package dns must get the settings in the agent's configuration.
 func TestDNSUsesTheConfiguration(t *testing.T) {
-	a := &Agent{cfg: &config.Config{DNS: config.DNS{
+	a := &Agent{opts: Options{Network: network.System}, cfg: &config.Config{DNS: config.DNS{
 		OnlyPassing: true, UDPLimit: 5, Truncate: true, OfferTCP: true, MostAddresses: 2, NodeMetaTXT: true,
 	}}}
 	got := a.dnsConfig()

@@ -13,6 +13,7 @@ import (
 
 	"praetor/internal/agent/durable"
 	"praetor/internal/roster"
+	"praetor/internal/slowlock"
 	"praetor/internal/wan"
 )
 
@@ -30,9 +31,9 @@ type federation struct {
 	*Agent
 	changed chan struct{} // receives a value when the members of either pool have changed
 
-	mu   sync.Mutex  // held while this server leaves or comes back
-	turn uint64      // see roster.TagTurn
-	out  atomic.Bool // this server is out of the pool of all datacenters
+	mu   slowlock.Mutex // held while this server leaves or comes back
+	turn uint64         // see roster.TagTurn
+	out  atomic.Bool    // this server is out of the pool of all datacenters
 }
 
 // fileTurn is the file in the data directory that keeps federation.turn.

@@ -31,7 +31,7 @@ const serverJoins = 8
 func (a *Agent) joining(file string, port int, targets []string) gossip.Join {
 	j := gossip.Join{
 		Targets: targets, Port: port, File: a.data.file(file), Enough: 1,
-		Every: a.cfg.Join.Interval, Attempts: a.cfg.Join.Max, Rejoin: a.cfg.Join.Rejoin,
+		Every: a.cfg.Join.Interval, Attempts: a.cfg.Join.Max, Rejoin: a.cfg.Join.Rejoin, Rand: a.opts.Rand,
 	}
 	if a.cfg.Server.Enabled {
 		j.Enough = serverJoins
@@ -48,14 +48,13 @@ func (a *Agent) newLAN(c loop.Clock, core *swim.Pool, port *gossip.Port) *gossip
 // buildClient builds an agent that is not a server. It learns from gossip to
 // which servers it can forward requests.
 func (a *Agent) buildClient(ctx context.Context, c loop.Clock, ls *listeners) error {
-	a.remote = transport.NewServers(ctx, a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
-	a.remote.Secure(a.trust.GreetLAN)
+	a.remote = transport.NewServers(ctx, a.dialer(a.trust.GreetLAN), a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
 	a.cluster = a.remote
 	if err := a.remote.Remember(a.data.file(transport.FileCluster)); err != nil {
 		return err
 	}
 	g := a.gossipConfig()
-	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.id, newRand()
+	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.id, a.opts.Rand.NewRand()
 	g.Tags = a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
 	core, err := swim.New(c.Now(), g)
 	if err != nil {
@@ -104,7 +103,7 @@ const (
 func (a *Agent) newWANCore(now time.Duration, out bool, guard *gossip.Guard) (*swim.Pool, error) {
 	g := swim.DefaultWAN()
 	a.cfg.GossipWAN.Apply(&g)
-	g.Name, g.ID, g.Rand = a.cfg.Node.Name+"."+a.cfg.Node.Datacenter, a.id, newRand()
+	g.Name, g.ID, g.Rand = a.cfg.Node.Name+"."+a.cfg.Node.Datacenter, a.id, a.opts.Rand.NewRand()
 	g.Label = labelWAN
 	if out {
 		g.Label = labelOut + a.cfg.Node.Datacenter
@@ -162,7 +161,7 @@ func onlyFrom(key string, networks []netip.Prefix) func(newcomers, members []swi
 // keeps its keys in the given file.
 func (a *Agent) encryption(label, file string) gossip.Encryption {
 	e := gossip.Encryption{
-		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file),
+		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file), Rand: a.opts.Rand,
 		SendClear: !a.cfg.Encrypt.Outgoing, TakeClear: !a.cfg.Encrypt.Incoming,
 	}
 	if a.cfg.Encrypt.NoFile {

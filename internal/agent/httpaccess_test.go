@@ -11,6 +11,7 @@ import (
 
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/transport"
+	"praetor/internal/entropy"
 	"praetor/kv"
 )
 
@@ -79,7 +80,7 @@ func TestOnlyTheFirstAgentChecksAWrite(t *testing.T) {
 	}
 	w = httptest.NewRecorder()
 	r.Body = http.NoBody
-	transport.Handler(a.newAPI(t.Context()), a.cluster.(ownServer), "dc1").ServeHTTP(w, r)
+	transport.Handler(a.newAPI(t.Context()), a.cluster.(ownServer), "dc1", entropy.Source{}).ServeHTTP(w, r)
 	if w.Code == http.StatusForbidden {
 		t.Error("a forwarded request was judged by the address of its agent")
 	}

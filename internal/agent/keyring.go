@@ -131,7 +131,7 @@ func (h agentAPI) askMember(ctx context.Context, p keyPool, m swim.Member, req k
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	reply, err := p.guard.Ask(ctx, m.Addr, req)
+	reply, err := p.guard.Ask(ctx, h.opts.Network, m.Addr, req)
 	if err != nil {
 		reply = keyring.Reply{Err: "no answer: " + err.Error()}
 	}

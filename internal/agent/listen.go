@@ -19,6 +19,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/limit"
+	"praetor/internal/network"
 	"praetor/ui"
 )
 
@@ -53,7 +54,7 @@ func (ls *listeners) open(a *Agent) (err error) {
 		return netip.AddrPortFrom(cmp.Or(ip, a.cfg.Addresses.Bind), uint16(port))
 	}
 	at := serf(a.cfg.Addresses.SerfLAN, a.cfg.Ports.SerfLAN)
-	if ls.gossip, err = gossip.Listen(at, a.guard, a.log); err != nil {
+	if ls.gossip, err = gossip.Listen(a.opts.Network, at, a.guard, a.log); err != nil {
 		return portErr("gossip", at, "-serf-lan-port", err)
 	}
 	if a.cfg.Server.Enabled && a.cfg.Ports.SerfWAN > 0 {
@@ -62,13 +63,13 @@ func (ls *listeners) open(a *Agent) (err error) {
 			return err
 		}
 		at := serf(a.cfg.Addresses.SerfWAN, a.cfg.Ports.SerfWAN)
-		if ls.wan, err = gossip.Listen(at, guard, a.log.With("pool", "wan")); err != nil {
+		if ls.wan, err = gossip.Listen(a.opts.Network, at, guard, a.log.With("pool", "wan")); err != nil {
 			return portErr("gossip between datacenters", at, "-serf-wan-port", err)
 		}
 	}
 	if a.cfg.Server.Enabled {
 		at := bind(a.cfg.Ports.Server)
-		if ls.server, err = net.Listen("tcp", at.String()); err != nil {
+		if ls.server, err = a.opts.Network.Listen("tcp", at.String()); err != nil {
 			return portErr("server", at, "-server-port", err)
 		}
 	}
@@ -86,21 +87,21 @@ func (ls *listeners) openHTTP(a *Agent) error {
 			"files", int(files), "http_connections", cap(places))
 	}
 	for _, at := range a.cfg.HTTPListen() {
-		l, err := net.Listen("tcp", at.String())
+		l, err := a.opts.Network.Listen("tcp", at.String())
 		if err != nil {
 			return portErr("HTTP", at, "-http-port", err)
 		}
 		ls.http = append(ls.http, a.trust.HTTP(limit.PerClient(l, a.cfg.Limits.HTTPConns, places, a.log.Warn)))
 	}
 	for _, at := range a.cfg.HTTPSListen() {
-		l, err := net.Listen("tcp", at.String())
+		l, err := a.opts.Network.Listen("tcp", at.String())
 		if err != nil {
 			return portErr("HTTPS", at, "-https-port", err)
 		}
 		ls.http = append(ls.http, a.trust.HTTPS(limit.PerClient(l, a.cfg.Limits.HTTPConns, places, a.log.Warn)))
 	}
 	for _, path := range a.cfg.Sockets.HTTP {
-		l, err := listenUnix(path, a.cfg.Sockets)
+		l, err := listenUnix(a.opts.Network, path, a.cfg.Sockets)
 		if err != nil {
 			return err
 		}
@@ -114,11 +115,11 @@ func (ls *listeners) openHTTP(a *Agent) error {
 
 func (ls *listeners) openDNS(a *Agent) error {
 	for _, at := range a.cfg.DNSListen() {
-		tcp, err := net.Listen("tcp", at.String())
+		tcp, err := a.opts.Network.Listen("tcp", at.String())
 		if err != nil {
 			return portErr("DNS", at, "-dns-port", err)
 		}
-		udp, err := net.ListenPacket("udp", at.String())
+		udp, err := a.opts.Network.ListenUDP(at)
 		if err != nil {
 			tcp.Close()
 			return portErr("DNS", at, "-dns-port", err)
@@ -186,8 +187,8 @@ func rates(r config.Rate) api.Rates {
 // listenUnix listens on a unix socket. If nobody answers on an existing socket,
 // it was left by an agent that crashed, and is replaced. Any other file at the
 // path stays, and is an error.
-func listenUnix(path string, s config.Sockets) (net.Listener, error) {
-	l, err := takeSocket(path)
+func listenUnix(n network.Network, path string, s config.Sockets) (net.Listener, error) {
+	l, err := takeSocket(n, path)
 	if err == nil {
 		if err = ownSocket(path, s); err == nil {
 			return l, nil
@@ -197,7 +198,7 @@ func listenUnix(path string, s config.Sockets) (net.Listener, error) {
 	return nil, fmt.Errorf("listen for HTTP on unix://%s: %w", path, err)
 }
 
-func takeSocket(path string) (net.Listener, error) {
+func takeSocket(n network.Network, path string) (net.Listener, error) {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -206,7 +207,9 @@ func takeSocket(path string) (net.Listener, error) {
 	case info.Mode().Type() != fs.ModeSocket:
 		return nil, errors.New("there is a file that is no socket; remove it, or choose another path")
 	default:
-		if c, err := net.DialTimeout("unix", path, time.Second); err == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		defer cancel()
+		if c, err := n.DialContext(ctx, "unix", path); err == nil {
 			c.Close()
 			return nil, errors.New("another process listens there; stop it, or choose another path")
 		}
@@ -214,7 +217,7 @@ func takeSocket(path string) (net.Listener, error) {
 			return nil, err
 		}
 	}
-	return net.Listen("unix", path)
+	return n.Listen("unix", path)
 }
 
 // ownSocket sets the owner and the mode of a socket.

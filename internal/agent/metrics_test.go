@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/entropy"
 	"praetor/internal/wire"
 	"praetor/swim"
 )
@@ -67,13 +68,13 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 // another group.
 func strangersPacket(t *testing.T, to netip.AddrPort) []byte {
 	cfg := swim.DefaultLAN()
-	cfg.Name, cfg.ID, cfg.Label, cfg.Rand = "stranger", "id", "another", newRand()
+	cfg.Name, cfg.ID, cfg.Label, cfg.Rand = "stranger", "id", "another", entropy.Source{}.NewRand()
 	cfg.Addr = netip.MustParseAddrPort("127.0.0.1:1")
 	a, err := swim.New(0, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Name, cfg.Addr, cfg.Rand = "target", to, newRand()
+	cfg.Name, cfg.Addr, cfg.Rand = "target", to, entropy.Source{}.NewRand()
 	b, err := swim.New(0, cfg)
 	if err != nil {
 		t.Fatal(err)

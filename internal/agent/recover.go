@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"praetor/internal/agent/durable"
+	"praetor/internal/entropy"
 	"praetor/internal/textfile"
 	"praetor/raft"
 	"praetor/raft/wal"
@@ -30,15 +31,15 @@ type Recovery struct {
 }
 
 // OpenRecovery opens the log in a data directory. It changes nothing yet.
-func OpenRecovery(path string) (_ *Recovery, err error) {
-	if d := (&dataDir{path: path}); !d.hasLog() {
+func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
+	if d := (&dataDir{path: path, log: log}); !d.hasLog() {
 		if err := d.refuseConsulLog(); err != nil {
 			return nil, err
 		}
 		return nil, fmt.Errorf("%s is not the data directory of a server: there is no log in it", path)
 	}
 	r := &Recovery{}
-	if r.data, err = openDataDir(path); err != nil {
+	if r.data, err = openDataDir(path, log); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -46,15 +47,11 @@ func OpenRecovery(path string) (_ *Recovery, err error) {
 			r.Close()
 		}
 	}()
-	id, err := r.data.nodeID("", true)
+	id, err := r.data.nodeID("", true, entropy.Source{}) // with a log, no ID is generated
 	if err != nil {
 		return nil, err
 	}
-	disk, err := wal.OSDisk(r.data.file("raft"))
-	if err != nil {
-		return nil, err
-	}
-	if r.wal, r.stored, err = wal.Open(disk, wal.Options{}); err != nil {
+	if r.wal, r.stored, err = r.data.openLog(); err != nil {
 		return nil, err
 	}
 	r.ID, r.Last, r.Term = raft.NodeID(id), r.stored.Snapshot.Index, r.stored.Snapshot.Term

@@ -30,19 +30,18 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 	d := newDriver(core, a.lan, a.fail, a.log)
 	a.driver = d
 	a.others = &datacenters{
-		Datacenters: transport.NewDatacenters(ctx, a.cfg.Node.Datacenter, a.id, a.log),
+		Datacenters: transport.NewDatacenters(ctx, a.dialer(a.trust.GreetWAN), a.cfg.Node.Datacenter, a.id, a.log),
+		network:     a.opts.Network,
 		self:        a.cfg.Node.Name + "." + a.cfg.Node.Datacenter,
 	}
 	a.cluster = ownServer{&dns.Snapshot{State: d.catalog, Datacenter: a.cfg.Node.Datacenter, Elsewhere: a.elsewhere}, d}
-	d.links = transport.NewLinks(ctx, raft.NodeID(a.id),
+	d.links = transport.NewLinks(ctx, a.dialer(a.trust.GreetLAN), raft.NodeID(a.id),
 		func(m server.PeerMessage) {
 			d.TryPost(func(now time.Duration) { d.server.Undelivered(now, m) })
 		},
 		func(id raft.NodeID) {
 			d.Post(ctx, func(now time.Duration) { d.server.PeerLost(now, id) })
 		})
-	d.links.Secure(a.trust.GreetLAN)
-	a.others.Secure(a.trust.GreetWAN)
 	if a.wal != nil {
 		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) { return telemetry.FreeSpace(a.data.file("raft")) }}, d.meters,
 			func(id raft.WriteID) { d.Post(ctx, func(now time.Duration) { d.server.Persisted(now, id) }) },
@@ -56,7 +55,7 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 // serveServers answers other servers, and agents that forward requests, until
 // ctx ends.
 func (a *Agent) serveServers(ctx context.Context, l net.Listener, users http.Handler) {
-	answers := transport.Handler(users, a.cluster, a.cfg.Node.Datacenter)
+	answers := transport.Handler(users, a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
 	if a.access != nil {
 		answers = a.access.ForAgents(answers)
 		a.goRun(func() { a.access.Run(ctx) })
@@ -82,11 +81,8 @@ func (a *Agent) newServer(now time.Duration) (*server.Server, error) {
 		if err != nil {
 			return nil, err
 		}
-		if a.logDir, err = wal.OSDisk(a.data.file("raft")); err != nil {
-			return nil, fmt.Errorf("open the log in %s: %w", a.data.file("raft"), err)
-		}
-		if a.wal, stored, err = wal.Open(a.logDir, wal.Options{}); err != nil {
-			return nil, fmt.Errorf("open the log in %s: %w", a.data.file("raft"), err)
+		if a.wal, stored, err = a.data.openLog(); err != nil {
+			return nil, err
 		}
 		for _, r := range a.wal.Repairs() {
 			a.log.Warn("log: repaired", "what", r.String())
@@ -128,7 +124,7 @@ func (a *Agent) serverConfig() server.Config {
 		Raft: r, Gossip: a.gossipConfig(),
 		HoldTimeout:     a.cfg.Raft.LeaderWait,
 		SnapshotEntries: uint64(a.cfg.Raft.SnapshotThreshold), SnapshotInterval: a.cfg.Raft.SnapshotInterval,
-		Rand:  newRand(),
+		Rand:  a.opts.Rand.NewRand(),
 		Trace: telemetry.NewRaftLog(a.log, a.nameOf).Tell,
 	}
 }

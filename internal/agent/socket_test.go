@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"praetor/internal/agent/config"
+	"praetor/internal/network"
 )
 
 // A socket that was left by a crash is replaced. Any other file at the path
@@ -20,19 +21,19 @@ func TestOnlyAStaleSocketIsTakenOver(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "http.sock")
 	cfg := config.Sockets{Mode: 0o660, Group: strconv.Itoa(os.Getgid())}
-	first, err := listenUnix(path, cfg)
+	first, err := listenUnix(network.System, path, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o660 {
 		t.Errorf("%v, %v; want mode 0660", info.Mode(), err)
 	}
-	if _, err := listenUnix(path, cfg); err == nil || !strings.Contains(err.Error(), "another process listens there") {
+	if _, err := listenUnix(network.System, path, cfg); err == nil || !strings.Contains(err.Error(), "another process listens there") {
 		t.Errorf("of two that listen: %v", err)
 	}
 	first.(*net.UnixListener).SetUnlinkOnClose(false) // as in a crash
 	first.Close()
-	second, err := listenUnix(path, cfg)
+	second, err := listenUnix(network.System, path, cfg)
 	if err != nil {
 		t.Fatalf("a stale socket is in the way: %v", err)
 	}
@@ -46,14 +47,14 @@ func TestOnlyAStaleSocketIsTakenOver(t *testing.T) {
 	link := filepath.Join(dir, "link")
 	os.Symlink(file, link)
 	for _, path := range []string{file, link, dir} {
-		if _, err := listenUnix(path, cfg); err == nil || !strings.Contains(err.Error(), "no socket") {
+		if _, err := listenUnix(network.System, path, cfg); err == nil || !strings.Contains(err.Error(), "no socket") {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
 	if b, _ := os.ReadFile(file); string(b) != "precious" {
 		t.Error("the file is gone")
 	}
-	if _, err := listenUnix(path, config.Sockets{User: "no such user here"}); err == nil || !strings.Contains(err.Error(), "unix_sockets.user") {
+	if _, err := listenUnix(network.System, path, config.Sockets{User: "no such user here"}); err == nil || !strings.Contains(err.Error(), "unix_sockets.user") {
 		t.Errorf("an unknown user: %v", err)
 	}
 	if _, err := os.Lstat(path); !os.IsNotExist(err) {

@@ -8,6 +8,7 @@ import (
 
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
+	"praetor/internal/entropy"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/swim"
@@ -18,7 +19,7 @@ import (
 func TestAStandstillEndsTheLease(t *testing.T) {
 	pool := swim.DefaultLAN()
 	pool.Addr = netip.MustParseAddrPort("127.0.0.1:8301")
-	brain, err := server.New(0, server.Config{ID: "a", Name: "a", Datacenter: "dc1", Bootstrap: true, Gossip: pool, Rand: newRand()}, raft.Stored{}, nil)
+	brain, err := server.New(0, server.Config{ID: "a", Name: "a", Datacenter: "dc1", Bootstrap: true, Gossip: pool, Rand: entropy.Source{}.NewRand()}, raft.Stored{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"praetor/api"
+	"praetor/internal/agent/transport"
 	"praetor/internal/agent/trust"
 	"praetor/swim"
 	"praetor/swim/keyring"
@@ -28,6 +29,11 @@ func (a *Agent) newTrust() (*trust.Policy, error) {
 		},
 	}
 	return trust.New(a.cfg, lan, wan, a.log)
+}
+
+// dialer returns how this agent connects to the server port of others.
+func (a *Agent) dialer(greet transport.Greeter) transport.Dialer {
+	return transport.Dialer{Network: a.opts.Network, Greet: greet}
 }
 
 // withTLSTag adds to the agent's gossip tags that it can prove the gossip key,

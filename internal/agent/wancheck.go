@@ -45,7 +45,7 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 		}
 		for n, reach := range []func() error{
 			func() error { return d.pool.Ping(ctx, m.Name) },
-			func() error { return connect(ctx, m.Addr.String()) },
+			func() error { return d.connect(ctx, m.Addr.String()) },
 			func() error { return d.Reach(ctx, a.Addr) },
 		} {
 			checks.Go(func() { check(ctx, &servers[i].Paths[n], reach) })
@@ -70,8 +70,8 @@ func check(ctx context.Context, p *api.Path, reach func() error) {
 }
 
 // connect opens a TCP connection and closes it again.
-func connect(ctx context.Context, addr string) error {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+func (d *datacenters) connect(ctx context.Context, addr string) error {
+	c, err := d.network.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		var op *net.OpError
 		if errors.As(err, &op) {

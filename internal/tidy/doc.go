@@ -21,6 +21,9 @@
 //
 // To collect the keys and sort them needs no comment.
 //
+// An agent is not deterministic, but it must run under injected faults. So it opens
+// sockets, resolves names and draws random numbers only through agent.Options; see [Seam].
+//
 // Every finding names the file, the line, the rule and the remedy:
 //
 //	raft/raft.go:41: core calls time.Now: take now, a time.Duration, as an argument

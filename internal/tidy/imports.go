@@ -67,7 +67,7 @@ var thirdParty = []struct {
 	module       string
 	files, tests []string
 }{
-	{"github.com/miekg/dns", []string{"dns", "cmd/bench", "sim/model"}, []string{"dns", "internal/agent", "sim", "cmd", "docs"}},
+	{"github.com/miekg/dns", []string{"dns", "cmd/bench", "sim/model"}, []string{"dns", "internal/agent", "internal/faulttest", "sim", "cmd", "docs"}},
 	{"github.com/google/go-cmp", nil, []string{""}},
 }
 

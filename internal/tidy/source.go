@@ -121,7 +121,7 @@ func isModule(dir string) bool {
 func Check(sources []*Source) []Finding {
 	var out []Finding
 	for _, s := range sources {
-		out = slices.Concat(out, Imports(s), Calls(s), Shape(s))
+		out = slices.Concat(out, Imports(s), Calls(s), Seam(s), Shape(s))
 	}
 	out = slices.Concat(out, MapOrder(sources), PackageComments(sources))
 	slices.SortFunc(out, func(a, b Finding) int {

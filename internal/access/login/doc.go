@@ -1,6 +1,6 @@
 // Package login checks what a program shows to get a token, and tells who it is.
 //
-//	m, err := login.New("jwt", config)
+//	m, err := login.New(network, "jwt", config)
 //	claims, err := m.Verify(ctx, bearerToken, time.Now())
 //	claims.Values["value.team"] // for binding rules
 //

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"praetor/internal/network"
 )
 
 // jwt checks signed tokens.
@@ -41,7 +43,7 @@ func (l *leeway) UnmarshalJSON(b []byte) error {
 
 func (l leeway) seconds() float64 { return max(0, time.Duration(l).Seconds()) }
 
-func (j *jwt) prepare() error {
+func (j *jwt) prepare(n network.Network) error {
 	for _, alg := range j.JWTSupportedAlgs {
 		if !slices.Contains(algorithms, alg) {
 			return fmt.Errorf("Config.JWTSupportedAlgs: %.20q is none of %s", alg, strings.Join(algorithms, ", "))
@@ -51,7 +53,7 @@ func (j *jwt) prepare() error {
 		j.JWTSupportedAlgs = algorithms
 	}
 	j.BoundIssuer = cmp.Or(j.BoundIssuer, j.OIDCDiscoveryURL)
-	return j.keySource.prepare()
+	return j.keySource.prepare(n)
 }
 
 func (j *jwt) Example() Claims {

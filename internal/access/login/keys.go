@@ -15,8 +15,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"praetor/internal/network"
+	"praetor/internal/slowlock"
 )
 
 // algorithms are those with a public key (RFC 7518). With "none", or with HMAC
@@ -50,8 +52,8 @@ type keySource struct {
 	JWKSURL, JWKSCACert                   string
 	OIDCDiscoveryURL, OIDCDiscoveryCACert string
 
-	client  *http.Client // nil if the keys are configured
-	mu      sync.Mutex
+	client  *http.Client   // nil if the keys are configured
+	mu      slowlock.Mutex // held during a fetch
 	known   []crypto.PublicKey
 	err     error
 	fetched time.Time
@@ -61,7 +63,7 @@ type keySource struct {
 // and must not make us flood the issuer.
 const keysLast = 10 * time.Second
 
-func (s *keySource) prepare() (err error) {
+func (s *keySource) prepare(n network.Network) (err error) {
 	if min(len(s.JWTValidationPubKeys), 1)+min(len(s.JWKSURL), 1)+min(len(s.OIDCDiscoveryURL), 1) != 1 {
 		return errors.New("Config needs exactly one of JWTValidationPubKeys, JWKSURL and OIDCDiscoveryURL")
 	}
@@ -73,7 +75,7 @@ func (s *keySource) prepare() (err error) {
 		s.known = append(s.known, key)
 	}
 	if s.known == nil {
-		s.client, err = newClient(s.JWKSCACert + s.OIDCDiscoveryCACert)
+		s.client, err = newClient(n, s.JWKSCACert+s.OIDCDiscoveryCACert)
 	}
 	return err
 }

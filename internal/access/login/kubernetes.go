@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"praetor/internal/network"
 )
 
 // kubernetes asks an API server whose token it was given.
@@ -19,14 +21,14 @@ type kubernetes struct {
 	client *http.Client
 }
 
-func (k *kubernetes) prepare() (err error) {
+func (k *kubernetes) prepare(n network.Network) (err error) {
 	if k.Host == "" || k.ServiceAccountJWT == "" {
 		return errors.New("Config.Host and Config.ServiceAccountJWT are required")
 	}
 	if !strings.Contains(k.Host, "://") {
 		k.Host = "https://" + k.Host
 	}
-	k.client, err = newClient(k.CACert)
+	k.client, err = newClient(n, k.CACert)
 	return err
 }
 

@@ -11,6 +11,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"praetor/internal/network"
 )
 
 // Claims say who has logged in, by the names that binding rules use, such as
@@ -33,11 +35,12 @@ var ErrRefused = errors.New("the bearer token is not valid")
 
 func refused(why string) error { return fmt.Errorf("%w: %s", ErrRefused, why) }
 
-// New checks a configuration and returns its method. It asks nobody.
-func New(kind string, config []byte) (Method, error) {
+// New checks a configuration and returns its method. It makes no request
+// itself; the method reaches its issuer over n.
+func New(n network.Network, kind string, config []byte) (Method, error) {
 	var m interface {
 		Method
-		prepare() error
+		prepare(network.Network) error
 	}
 	switch kind {
 	case "jwt":
@@ -52,7 +55,7 @@ func New(kind string, config []byte) (Method, error) {
 	if err := d.Decode(m); err != nil && err != io.EOF {
 		return nil, fmt.Errorf("Config: %w", err)
 	}
-	return m, m.prepare()
+	return m, m.prepare(n)
 }
 
 // The bounds of a request to an issuer.
@@ -62,7 +65,7 @@ const (
 )
 
 // newClient returns a client that trusts the CAs in a PEM text, or with "" those of the system.
-func newClient(ca string) (*http.Client, error) {
+func newClient(n network.Network, ca string) (*http.Client, error) {
 	config := &tls.Config{}
 	if ca != "" {
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM([]byte(ca)) {
@@ -70,7 +73,7 @@ func newClient(ca string) (*http.Client, error) {
 		}
 	}
 	return &http.Client{Timeout: fetchTimeout,
-		Transport: &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}, nil
+		Transport: &http.Transport{DialContext: n.DialContext, TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}, nil
 }
 
 // fetch makes a request and decodes its answer.

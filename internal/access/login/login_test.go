@@ -19,6 +19,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"praetor/internal/network"
 )
 
 var (
@@ -46,7 +48,7 @@ func sign(key crypto.Signer, alg, claims string) string {
 }
 
 func method(t testing.TB, kind, format string, args ...any) Method {
-	m, err := New(kind, fmt.Appendf(nil, format, args...))
+	m, err := New(network.System, kind, fmt.Appendf(nil, format, args...))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,7 @@
 // Package gossip connects the membership core (package swim) to the network.
 //
 //	guard, err := gossip.NewGuard(gossip.Encryption{Label: "dc1", Key: key}, log)
-//	port, err := gossip.Listen(addr, guard, log)
+//	port, err := gossip.Listen(network, addr, guard, log)
 //	pool := gossip.NewPool(clock, core, port, gossip.Join{Targets: servers}, gossip.Events{}, log)
 //	go pool.Loop.Run(ctx)
 //	go pool.Run(ctx)

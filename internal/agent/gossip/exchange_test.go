@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"praetor/internal/loopback"
+	"praetor/internal/network"
 	"praetor/swim"
 )
 
@@ -18,7 +19,7 @@ import (
 func TestSmallExchangesDoNotWaitForThoseOfState(t *testing.T) {
 	small, state := exchangesOfAJoin(t)
 	log := slog.New(slog.DiscardHandler)
-	port, err := Listen(netip.MustParseAddrPort(loopback.Net(t)+"1:8301"), newGuard("", log), log)
+	port, err := Listen(network.System, netip.MustParseAddrPort(loopback.Net(t)+"1:8301"), newGuard("", log), log)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"praetor/internal/agent/limit"
+	"praetor/internal/entropy"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -37,6 +37,7 @@ type Guard struct {
 	sendClear, takeClear bool
 	twin                 *Guard                    // guards this agent's other pool; its ring changes with this one; may be nil
 	save                 func(*keyring.Ring) error // writes a new ring to disk; nil if it is kept in memory only
+	random               entropy.Source
 	log                  *slog.Logger
 
 	mu     sync.Mutex
@@ -66,16 +67,17 @@ var dropReasons = []string{dropClear, dropNoKey, dropKey, dropMalformed, dropOve
 
 // Encryption says how a pool's gossip is protected.
 type Encryption struct {
-	Label                string      // names the pool; messages of other pools cannot be decrypted
-	Key                  keyring.Key // zero: use the keys in File, or do not encrypt
-	File                 string      // keeps the keys; "" means no file
-	SendClear, TakeClear bool        // send or accept messages that are not encrypted; see Guard
+	Label                string         // names the pool; messages of other pools cannot be decrypted
+	Key                  keyring.Key    // zero: use the keys in File, or do not encrypt
+	File                 string         // keeps the keys; "" means no file
+	SendClear, TakeClear bool           // send or accept messages that are not encrypted; see Guard
+	Rand                 entropy.Source // provides the nonces
 }
 
 // NewGuard returns the guard of a pool.
 func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
-	g.sendClear, g.takeClear = e.SendClear, e.TakeClear
+	g.sendClear, g.takeClear, g.random = e.SendClear, e.TakeClear, e.Rand
 	return g, g.loadRing(e.File, e.Key)
 }
 
@@ -132,7 +134,7 @@ func (g *Guard) sealWith(r *keyring.Ring, kind keyring.Kind, previous keyring.No
 		return b, keyring.Nonce{}
 	}
 	var n keyring.Nonce
-	rand.Read(n[:]) // never fails
+	g.random.Fill(n[:])
 	return r.Seal(nil, g.context(kind, previous), n, b), n
 }
 

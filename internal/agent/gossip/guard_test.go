@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/network"
 	"praetor/internal/wire"
 	"praetor/swim"
 	"praetor/swim/keyring"
@@ -144,7 +145,7 @@ func TestGossipFitsOnTheWire(t *testing.T) {
 // controlPort serves conversations about keys and nothing else.
 func controlPort(t *testing.T, g *Guard) netip.AddrPort {
 	t.Helper()
-	port, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), g, g.log)
+	port, err := Listen(network.System, netip.MustParseAddrPort("127.0.0.1:0"), g, g.log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -304,7 +305,7 @@ func TestBadKeyringFileIsAnError(t *testing.T) {
 func TestExchangeOnlyWithTheKey(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	server, _ := testGuard(t, "dc1", k1)
-	port, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), server, server.log)
+	port, err := Listen(network.System, netip.MustParseAddrPort("127.0.0.1:0"), server, server.log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -320,7 +321,7 @@ func TestExchangeOnlyWithTheKey(t *testing.T) {
 		ok   bool
 	}{{[]keyring.Key{k1}, true}, {[]keyring.Key{k2}, false}, {nil, false}} {
 		g, _ := testGuard(t, "dc1", c.keys...)
-		asker := &Port{Guard: g, log: g.log}
+		asker := &Port{net: network.System, Guard: g, log: g.log}
 		b, err := asker.exchange(t.Context(), swim.Stream{To: to, Data: []byte("\x01hello")})
 		if ok := err == nil && string(b) == "re: \x01hello"; ok != c.ok {
 			t.Errorf("%v: %q, %v", c.keys, b, err)
@@ -336,7 +337,7 @@ func TestExchangeOnlyWithTheKey(t *testing.T) {
 func TestConfiguredKeyIsTriedWhenTheRingIsRefused(t *testing.T) {
 	before, now := testKey(t, 1), testKey(t, 2)
 	server, _ := testGuard(t, "dc1", now)
-	port, err := Listen(netip.MustParseAddrPort("127.0.0.1:0"), server, server.log)
+	port, err := Listen(network.System, netip.MustParseAddrPort("127.0.0.1:0"), server, server.log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -345,7 +346,7 @@ func TestConfiguredKeyIsTriedWhenTheRingIsRefused(t *testing.T) {
 	port.Stream = func(context.Context, netip.AddrPort, []byte) ([]byte, error) { return []byte("\x01welcome"), nil }
 	go port.Run(t.Context())
 	ask := func(g *Guard) error {
-		_, err := (&Port{Guard: g, log: g.log}).exchange(t.Context(), swim.Stream{To: port.tcp.Addr().(*net.TCPAddr).AddrPort(), Data: []byte("\x01hello")})
+		_, err := (&Port{net: network.System, Guard: g, log: g.log}).exchange(t.Context(), swim.Stream{To: port.tcp.Addr().(*net.TCPAddr).AddrPort(), Data: []byte("\x01hello")})
 		return err
 	}
 	path := filepath.Join(t.TempDir(), RingLAN)

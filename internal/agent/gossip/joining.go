@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/fnv"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -121,14 +120,14 @@ const (
 
 // randomNear returns a random time near d. Without it, agents that were started
 // together would ask at the same moment again and again.
-func randomNear(d time.Duration) time.Duration { return d/2 + rand.N(d) }
+func (p *Pool) randomNear(d time.Duration) time.Duration { return d/2 + p.join.Rand.Duration(d) }
 
 // targets returns the addresses to join through: first the configured ones,
 // then those of the members known before the restart. An agent that left in
 // good order uses the latter only with Join.Rejoin.
 func (p *Pool) targets() []string {
 	list := slices.Clone(p.join.Targets)
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	p.join.Rand.NewRand().Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	before, _ := readKnown(p.join.File)
 	if before.Left && !p.join.Rejoin {
 		return list
@@ -168,7 +167,7 @@ func (p *Pool) JoinGroup(ctx context.Context, asked func()) error {
 		if p.join.Attempts > 0 && attempt >= p.join.Attempts {
 			return fmt.Errorf("join: gave up after %d attempts: %w", attempt, err)
 		}
-		pause := randomNear(wait)
+		pause := p.randomNear(wait)
 		p.log.Warn(what, "in", pause.Round(time.Millisecond), "error", err)
 		select {
 		case <-time.After(pause):
@@ -203,7 +202,7 @@ func (p *Pool) rejoinSplitGroups(ctx context.Context, before []string) {
 	other := map[netip.AddrPort]bool{} // addresses at which a member answered that is known under another one
 	for {
 		select {
-		case <-time.After(randomNear(p.join.Every)):
+		case <-time.After(p.randomNear(p.join.Every)):
 		case <-ctx.Done():
 			return
 		}
@@ -234,7 +233,7 @@ func (p *Pool) missing(ctx context.Context, targets []string, other map[netip.Ad
 			}
 		}
 	}
-	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	p.join.Rand.NewRand().Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list[:min(len(list), joinAtOnce)]
 }
 

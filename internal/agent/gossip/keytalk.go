@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 
+	"praetor/internal/network"
 	"praetor/internal/wire"
 	"praetor/swim/keyring"
 )
@@ -105,8 +106,8 @@ func (g *Guard) doAlone(req keyring.Request) keyring.Reply {
 
 // Ask sends a request about keys to the member at an address. The error is that
 // of the network; if the member refuses the request, the Reply says so.
-func (g *Guard) Ask(ctx context.Context, to netip.AddrPort, req keyring.Request) (keyring.Reply, error) {
-	c, err := dialGossip(ctx, to)
+func (g *Guard) Ask(ctx context.Context, n network.Network, to netip.AddrPort, req keyring.Request) (keyring.Reply, error) {
+	c, err := dialGossip(ctx, n, to)
 	if err != nil {
 		return keyring.Reply{}, err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/loop"
+	"praetor/internal/entropy"
 	"praetor/swim"
 	"praetor/swim/coordinate"
 )
@@ -62,13 +62,14 @@ type Events struct {
 
 // Join says how an agent finds the other members.
 type Join struct {
-	Targets  []string      // the members to ask: "host", "host:port" or an IP address
-	Port     int           // for targets without a port
-	File     string        // keeps the members for the next start; "" means no file
-	Every    time.Duration // longest time between attempts
-	Attempts int           // give up after so many; 0 means never
-	Enough   int           // stop asking once so many members have answered
-	Rejoin   bool          // rejoin former members even if the agent had left
+	Targets  []string       // the members to ask: "host", "host:port" or an IP address
+	Port     int            // for targets without a port
+	File     string         // keeps the members for the next start; "" means no file
+	Every    time.Duration  // longest time between attempts
+	Attempts int            // give up after so many; 0 means never
+	Enough   int            // stop asking once so many members have answered
+	Rejoin   bool           // rejoin former members even if the agent had left
+	Rand     entropy.Source // spreads the attempts over time and over the targets
 }
 
 // NewPool returns the agent's membership in the pool of the given core.
@@ -78,7 +79,7 @@ func NewPool(c loop.Clock, core *swim.Pool, port *Port, j Join, on Events, log *
 		joins:   map[netip.AddrPort][]chan error{},
 		pings:   map[swim.PingID]chan struct{}{},
 		changed: make(chan struct{}, 1),
-		lookup:  net.DefaultResolver.LookupNetIP,
+		lookup:  port.net.LookupNetIP,
 	}
 	p.Loop.Tick = func(now time.Duration) { p.core.Tick(now) }
 	p.Loop.Deadline = func() time.Duration { return p.core.Deadline() }

@@ -11,6 +11,7 @@ import (
 
 	"praetor/internal/agent/loop"
 	"praetor/internal/loopback"
+	"praetor/internal/network"
 	"praetor/swim"
 )
 
@@ -24,13 +25,13 @@ type socketMember struct {
 }
 
 // startMember starts member number i in a network.
-func startMember(t *testing.T, network string, i int, log *slog.Logger) *socketMember {
+func startMember(t *testing.T, prefix string, i int, log *slog.Logger) *socketMember {
 	t.Helper()
-	addr := netip.MustParseAddrPort(fmt.Sprintf("%s%d:8301", network, i))
+	addr := netip.MustParseAddrPort(fmt.Sprintf("%s%d:8301", prefix, i))
 	cfg := swim.DefaultLAN()
 	cfg.Name, cfg.ID, cfg.Addr, cfg.Rand = fmt.Sprintf("m%03d", i), fmt.Sprintf("id-%03d", i), addr, rand.New(rand.NewPCG(uint64(i), 1))
 	cfg.ProbeInterval, cfg.ProbeTimeout = 500*time.Millisecond, 250*time.Millisecond
-	port, err := Listen(addr, newGuard("", log), log)
+	port, err := Listen(network.System, addr, newGuard("", log), log)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,11 +85,11 @@ func eventually(t *testing.T, what string, ok func() bool) {
 func TestAHundredMembersOnRealSockets(t *testing.T) {
 	const n = 100
 	log := slog.New(slog.DiscardHandler)
-	network := loopback.Net(t)
+	prefix := loopback.Net(t)
 	began := time.Now()
 	members := make([]*socketMember, n)
 	for i := range members {
-		members[i] = startMember(t, network, i+1, log)
+		members[i] = startMember(t, prefix, i+1, log)
 	}
 	first := members[0].Members()
 	for _, m := range members[1:] {

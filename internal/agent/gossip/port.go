@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/limit"
+	"praetor/internal/network"
 	"praetor/internal/wire"
 	"praetor/swim"
 	"praetor/swim/keyring"
@@ -21,7 +22,8 @@ import (
 // each direction. The guard encrypts and decrypts everything, and itself
 // answers requests about keys (keytalk.go).
 type Port struct {
-	udp   *net.UDPConn
+	net   network.Network
+	udp   network.PacketConn
 	tcp   net.Listener
 	Guard *Guard
 	log   *slog.Logger
@@ -52,19 +54,19 @@ const (
 )
 
 // Listen opens both sockets on addr.
-func Listen(addr netip.AddrPort, guard *Guard, log *slog.Logger) (*Port, error) {
-	tcp, err := net.Listen("tcp", addr.String())
+func Listen(n network.Network, addr netip.AddrPort, guard *Guard, log *slog.Logger) (*Port, error) {
+	tcp, err := n.Listen("tcp", addr.String())
 	if err != nil {
 		return nil, err
 	}
-	udp, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(addr))
+	udp, err := n.ListenUDP(addr)
 	if err != nil {
 		tcp.Close()
 		return nil, err
 	}
 	udp.SetReadBuffer(2 << 20)
 	return &Port{
-		udp: udp, tcp: tcp, Guard: guard, log: log,
+		net: n, udp: udp, tcp: tcp, Guard: guard, log: log,
 		serving: make(chan struct{}, limit.SystemFiles().Gossip(streamsServed)),
 		states:  limit.NewQueue(statesServed, statesWaiting),
 		asking:  make(chan struct{}, streamsAsked),
@@ -202,7 +204,7 @@ func (g *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
 
 // exchangeUnder makes one exchange, encrypted with the primary key of a ring.
 func (g *Port) exchangeUnder(ctx context.Context, s swim.Stream, ring *keyring.Ring) ([]byte, error) {
-	c, err := dialGossip(ctx, s.To)
+	c, err := dialGossip(ctx, g.net, s.To)
 	if err != nil {
 		return nil, err
 	}
@@ -227,9 +229,10 @@ func (g *Port) exchangeUnder(ctx context.Context, s swim.Stream, ring *keyring.R
 
 // dialGossip connects to a member. The connection can be used for at most
 // streamTimeout.
-func dialGossip(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-	d := net.Dialer{Timeout: streamTimeout}
-	c, err := d.DialContext(ctx, "tcp", to.String())
+func dialGossip(ctx context.Context, n network.Network, to netip.AddrPort) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, streamTimeout)
+	defer cancel()
+	c, err := n.DialContext(ctx, "tcp", to.String())
 	if err == nil {
 		c.SetDeadline(time.Now().Add(streamTimeout))
 	}

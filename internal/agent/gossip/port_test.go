@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"praetor/internal/loopback"
+	"praetor/internal/network"
 	"praetor/swim"
 	"praetor/swim/keyring"
 	"praetor/swim/nettest"
@@ -25,7 +26,7 @@ func realNetwork(key keyring.Key) nettest.Network {
 			if err := guard.loadRing("", key); err != nil {
 				t.Fatal(err)
 			}
-			port, err := Listen(at, guard, log)
+			port, err := Listen(network.System, at, guard, log)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -15,6 +15,8 @@ import (
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/services/local"
 	"praetor/internal/agent/services/probe"
+	"praetor/internal/entropy"
+	"praetor/internal/network"
 	"praetor/internal/state"
 )
 
@@ -26,6 +28,8 @@ type Options struct {
 	Dir          string // the agent's data directory; "" means that nothing is kept
 	Servers      Servers
 	TLS          func() *tls.Config // see probe.Options
+	Network      network.Network
+	Rand         entropy.Source
 	Tokens       *access.Tokens
 	AgentToken   func() access.Credential // for the node, and for removing
 	Log          *slog.Logger
@@ -90,7 +94,10 @@ func New(ctx context.Context, c loop.Clock, o Options, services []local.Service,
 	o.Local.Unreadable = r.unusable.has
 	r.state = local.New(c.Now(), o.Local)
 	r.loop.Tick, r.loop.Deadline, r.loop.Settle = r.state.Tick, r.state.Deadline, r.carryOut
-	r.runner = probe.New(probe.Options{Scripts: o.Scripts, LocalScripts: o.LocalScripts, TLS: o.TLS, Report: r.report, Aliased: r.aliased})
+	r.runner = probe.New(probe.Options{
+		Scripts: o.Scripts, LocalScripts: o.LocalScripts, TLS: o.TLS, Network: o.Network, Rand: o.Rand,
+		Report: r.report, Aliased: r.aliased,
+	})
 	// The order matters. Services from HTTP come first, because a check from a
 	// file may belong to one, and because a file's definition replaces one with
 	// the same ID. Checks from HTTP come after the files, because they may

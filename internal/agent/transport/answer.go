@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/netip"
 	"strings"
 
 	"praetor/catalog"
 	"praetor/internal/acl"
+	"praetor/internal/entropy"
 	"praetor/internal/state"
 	"praetor/internal/wire"
 	"praetor/swim/coordinate"
@@ -31,7 +31,7 @@ const (
 
 // Handler answers forwarded requests. It passes those of users to the HTTP API,
 // and answers those of the agents themselves.
-func Handler(users http.Handler, own Cluster, datacenter string) http.Handler {
+func Handler(users http.Handler, own Cluster, datacenter string, random entropy.Source) http.Handler {
 	routes := http.NewServeMux()
 	routes.HandleFunc("POST "+pathWrite, func(w http.ResponseWriter, r *http.Request) {
 		cmd, err := io.ReadAll(http.MaxBytesReader(w, r.Body, state.MaxCommand))
@@ -62,7 +62,7 @@ func Handler(users http.Handler, own Cluster, datacenter string) http.Handler {
 		v := r.URL.Query()
 		client, _ := netip.ParseAddr(v.Get("client")) // the zero Addr means that the address is unknown
 		who := catalog.Asker{Node: v.Get("agent"), Addr: client}
-		answer, err := own.Query(r.Context(), rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), datacenter, v.Get("name"), who)
+		answer, err := own.Query(r.Context(), random.NewRand(), datacenter, v.Get("name"), who)
 		writeJSON(w, answer, err)
 	})
 	get(pathAddress, func(ctx context.Context, arg string) (any, error) {

@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+
+	"praetor/internal/entropy"
 )
 
 // A key may be any text, so the path of a forwarded request must arrive
@@ -11,7 +13,7 @@ import (
 func TestForwardedPathsAreNotCleaned(t *testing.T) {
 	var got string
 	users := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.URL.Path })
-	h := Handler(users, nil, "dc1")
+	h := Handler(users, nil, "dc1", entropy.Source{})
 	for _, path := range []string{"/v1/kv/a", "/v1/kv/a//b", "/v1/kv/a/", "/v1/kv//", "/v1/kv/../x"} {
 		got = ""
 		w := httptest.NewRecorder()

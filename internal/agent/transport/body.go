@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"io"
 	"net/http"
-	"sync"
+
+	"praetor/internal/slowlock"
 )
 
 // bufferBody reads the body of a short request into memory, so that each
@@ -40,7 +41,7 @@ func attemptBody(req *http.Request) io.ReadCloser {
 // HTTP server that received the request closes the real body in the end.
 type keptBody struct {
 	io.Reader
-	mu     sync.Mutex // held during a read
+	mu     slowlock.Mutex // held during a read
 	broken *brokenBody
 }
 

@@ -22,7 +22,7 @@ func TestABrokenBodyDoesNotDemoteTheServer(t *testing.T) {
 		_, _ = io.ReadAll(r.Body)
 	}))
 	defer s.Close()
-	r := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 	tr := &http.Transport{} // HTTP/1.1, as the server above speaks it
 	defer tr.CloseIdleConnections()
 	r.transport = tr

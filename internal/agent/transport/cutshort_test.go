@@ -89,7 +89,7 @@ func newWay(t *testing.T, through bool, row cutRow) *way {
 	ctx, cancel := context.WithCancel(t.Context())
 	w.behind = cancel
 	go NewPort(l, 100, h, nil, slog.New(slog.DiscardHandler)).Run(ctx)
-	r := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 	r.update([]swim.Member{(&answering{Listener: l}).member("n1")}, "a client")
 	w.addr, w.stop = listen(t, api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: r.Proxy()}))
 	return w

@@ -29,8 +29,8 @@ type Datacenters struct {
 
 // NewDatacenters returns the datacenters as a server sees them that knows only its
 // own. id is the server's.
-func NewDatacenters(ctx context.Context, own, id string, log *slog.Logger) *Datacenters {
-	return &Datacenters{sender: newSender(ctx, log), own: own, directory: wan.New(own, id)}
+func NewDatacenters(ctx context.Context, d Dialer, own, id string, log *slog.Logger) *Datacenters {
+	return &Datacenters{sender: newSender(ctx, d, log), own: own, directory: wan.New(own, id)}
 }
 
 // Update takes the servers from the members of the WAN pool; see

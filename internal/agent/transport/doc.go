@@ -9,7 +9,7 @@
 // A client agent has no state. It forwards the requests of its users as they
 // are:
 //
-//	servers := transport.NewServers(ctx, "dc1", hold, log)
+//	servers := transport.NewServers(ctx, dialer, "dc1", hold, log)
 //	servers.SetMembers(pool.Members())    // gossip knows the servers
 //	http.Handle("/", servers.Proxy())
 //

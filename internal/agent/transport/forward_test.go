@@ -72,7 +72,7 @@ func TestAWriteThatMayHaveArrivedIsNotSentAgain(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%s, closed %t", test.method, test.closed), func(t *testing.T) {
 			first, second := newAnswering(t, dies), newAnswering(t, well)
-			r := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+			r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 			r.update([]swim.Member{first.member("n1")}, "a client") // whom it uses it goes on using
 			r.update([]swim.Member{first.member("n1"), second.member("n2")}, "a client")
 			if test.closed {
@@ -119,7 +119,7 @@ func TestRequestsOfAnyLengthArrive(t *testing.T) {
 			s := newAnswering(t, nil)
 			s.answer = func(w http.ResponseWriter) { _, _ = io.WriteString(w, test.answer) }
 			s.read = func(r *http.Request) { got, _ = io.ReadAll(r.Body) }
-			r := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+			r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 			r.update([]swim.Member{s.member("n1")}, "a client")
 			w := httptest.NewRecorder()
 			r.Proxy().ServeHTTP(w, httptest.NewRequest(test.method, test.target, strings.NewReader(test.body)))
@@ -140,7 +140,7 @@ func TestAWriteIsSentWholeToTheNextServer(t *testing.T) {
 	first.Close()
 	var got []byte
 	second.read = func(r *http.Request) { got, _ = io.ReadAll(r.Body) }
-	r := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 	r.update([]swim.Member{first.member("n1")}, "a client")
 	r.update([]swim.Member{first.member("n1"), second.member("n2")}, "a client")
 	w := httptest.NewRecorder()

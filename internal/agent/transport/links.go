@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"net"
-	"net/netip"
 	"sync"
 	"time"
 
@@ -19,10 +18,9 @@ import (
 // messages in one direction only, and the other server has its own link back.
 // If a link cannot connect, it drops its queue and reports that.
 type Links struct {
-	ctx   context.Context
-	self  raft.NodeID
-	dial  func(ctx context.Context, addr netip.AddrPort) (net.Conn, error)
-	greet Greeter
+	ctx    context.Context
+	self   raft.NodeID
+	dialer Dialer
 
 	undelivered func(server.PeerMessage) // called with a message that certainly did not arrive
 	lost        func(raft.NodeID)        // called when the latest messages to a server may not have arrived
@@ -46,15 +44,8 @@ const (
 
 // NewLinks returns the links of the server with ID self. There are none until
 // the first Send.
-func NewLinks(ctx context.Context, self raft.NodeID, undelivered func(server.PeerMessage), lost func(raft.NodeID)) *Links {
-	var d net.Dialer
-	return &Links{
-		ctx: ctx, self: self, undelivered: undelivered, lost: lost, greet: greetPlain,
-		dial: func(ctx context.Context, addr netip.AddrPort) (net.Conn, error) {
-			return d.DialContext(ctx, "tcp", addr.String())
-		},
-		byID: map[raft.NodeID]*link{},
-	}
+func NewLinks(ctx context.Context, d Dialer, self raft.NodeID, undelivered func(server.PeerMessage), lost func(raft.NodeID)) *Links {
+	return &Links{ctx: ctx, self: self, dialer: d, undelivered: undelivered, lost: lost, byID: map[raft.NodeID]*link{}}
 }
 
 // link is the connection to one server.
@@ -120,14 +111,14 @@ func (l *link) retire() bool {
 // connection breaks or is idle.
 func (l *link) session(first server.PeerMessage) {
 	ctx, cancel := context.WithTimeout(l.links.ctx, linkDial)
-	raw, err := l.links.dial(ctx, first.Addr)
+	raw, err := l.links.dialer.Network.DialContext(ctx, "tcp", first.Addr.String())
 	cancel()
 	if err != nil {
 		l.drop(first)
 		return
 	}
 	defer raw.Close()
-	conn, err := l.links.greet(raw, first.Addr, portPeer)
+	conn, err := l.links.dialer.Greet(raw, first.Addr, portPeer)
 	if err != nil {
 		l.drop(first)
 		return
@@ -220,7 +211,7 @@ func giveUpUnacknowledged(conn net.Conn, gone <-chan struct{}) {
 	for {
 		select {
 		case <-look.C:
-			if retransmits(conn) >= maxRetransmits {
+			if unacknowledged(conn) >= maxRetransmits {
 				conn.Close()
 				return
 			}
@@ -228,4 +219,13 @@ func giveUpUnacknowledged(conn net.Conn, gone <-chan struct{}) {
 			return
 		}
 	}
+}
+
+// unacknowledged returns how often conn has retransmitted its oldest unacknowledged
+// data. An in-memory connection knows that itself; for others, the kernel does.
+func unacknowledged(conn net.Conn) int {
+	if c, ok := conn.(interface{ Retransmits() int }); ok {
+		return c.Retransmits()
+	}
+	return retransmits(conn)
 }

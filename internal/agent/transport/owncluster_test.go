@@ -31,11 +31,11 @@ func TestAClientRemembersItsCluster(t *testing.T) {
 		m.ID, m.Tags[roster.TagCluster] = name, cluster
 		return m
 	}
-	r := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 	r.file = path
 	r.update([]swim.Member{of(own, "s1", "c83de47a02c8fed7")}, "a client")
 
-	again := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+	again := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 	var err error
 	if again.list.Home, err = readHome(path); err != nil || again.list.Home.Cluster != 0xc83de47a02c8fed7 {
 		t.Fatalf("remembers %+v, %v", again.list.Home, err)
@@ -70,7 +70,7 @@ func TestAServerRefusesAgentsOfAnotherCluster(t *testing.T) {
 	}
 	stranger := serving(9, func(http.ResponseWriter) { touched++ })
 	own := serving(7, func(w http.ResponseWriter) { _, _ = io.WriteString(w, "true") })
-	r := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 	members := func(ps ...*answering) (ms []swim.Member) {
 		for _, p := range ps {
 			m := p.member(p.Addr().String())

@@ -32,16 +32,16 @@ const (
 
 // newProtocols returns the protocols to all servers. The connections for frames
 // end with ctx.
-func newProtocols(ctx context.Context, greet Greeter) *protocols {
+func newProtocols(ctx context.Context, d Dialer) *protocols {
 	var http2 http.Protocols
 	http2.SetUnencryptedHTTP2(true)
 	return &protocols{
-		frames: mux.NewClient(ctx, greet.dialer(portMux)),
+		frames: mux.NewClient(ctx, d.forProtocol(portMux)),
 		http2: &http.Transport{
 			Protocols:          &http2,
 			DisableCompression: true, // the client may ask for it
 			HTTP2:              &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout, MaxReceiveBufferPerStream: maxUnread},
-			DialContext:        func(ctx context.Context, _, addr string) (net.Conn, error) { return greet.dialer(portHTTP)(ctx, addr) },
+			DialContext:        func(ctx context.Context, _, addr string) (net.Conn, error) { return d.forProtocol(portHTTP)(ctx, addr) },
 		},
 	}
 }

@@ -22,7 +22,7 @@ func proxied(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest.Se
 	t.Helper()
 	behind := httptest.NewServer(h)
 	t.Cleanup(behind.Close)
-	r := NewServers(t.Context(), "dc1", 0, slog.New(slog.DiscardHandler))
+	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
 	tr := &http.Transport{}
 	t.Cleanup(tr.CloseIdleConnections)
 	r.transport = tr

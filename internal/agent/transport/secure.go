@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/trust"
+	"praetor/internal/network"
 )
 
 // A Greeter begins a new connection to the server at addr, and selects the
@@ -15,29 +16,24 @@ import (
 // [trust.Policy] has one for each gossip pool.
 type Greeter func(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error)
 
-// greetPlain is the Greeter without TLS.
-func greetPlain(c net.Conn, _ netip.AddrPort, protocol byte) (net.Conn, error) {
-	_, err := c.Write([]byte{protocol})
-	return c, err
+// A Dialer connects to the server port of other agents.
+type Dialer struct {
+	Network network.Network
+	Greet   Greeter
 }
 
-// Secure makes all connections begin with greet. Call it before the first request.
-func (s *sender) Secure(greet Greeter) { s.transport = newProtocols(s.ctx, greet) }
-
-// Secure makes all connections begin with greet. Call it before the first Send.
-func (ls *Links) Secure(greet Greeter) { ls.greet = greet }
-
-// dialer returns a function that connects to a server's port. All its errors
+// forProtocol returns a function that connects to a server's port. All its errors
 // are dial errors, because no request has been sent yet.
-func (greet Greeter) dialer(protocol byte) func(context.Context, string) (net.Conn, error) {
+func (d Dialer) forProtocol(protocol byte) func(context.Context, string) (net.Conn, error) {
 	return func(ctx context.Context, addr string) (net.Conn, error) {
-		d := net.Dialer{Timeout: dialTimeout}
-		raw, err := d.DialContext(ctx, "tcp", addr)
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		raw, err := d.Network.DialContext(ctx, "tcp", addr)
 		if err != nil {
 			return nil, err
 		}
 		to, _ := netip.ParseAddrPort(addr) // attempt has made addr from one
-		c, err := greet(raw, to, protocol)
+		c, err := d.Greet(raw, to, protocol)
 		if err != nil {
 			raw.Close()
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}

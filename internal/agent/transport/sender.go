@@ -23,8 +23,8 @@ type sender struct {
 	log       *slog.Logger
 }
 
-func newSender(ctx context.Context, log *slog.Logger) sender {
-	return sender{ctx, newProtocols(ctx, greetPlain), log}
+func newSender(ctx context.Context, d Dialer, log *slog.Logger) sender {
+	return sender{ctx, newProtocols(ctx, d), log}
 }
 
 // attempt sends a request to one server. home is the cluster that the server must

@@ -61,9 +61,9 @@ type Servers struct {
 }
 
 // NewServers returns the cluster of an agent that has not met any server yet.
-func NewServers(ctx context.Context, datacenter string, hold time.Duration, log *slog.Logger) *Servers {
+func NewServers(ctx context.Context, d Dialer, datacenter string, hold time.Duration, log *slog.Logger) *Servers {
 	return &Servers{
-		sender:     newSender(ctx, log),
+		sender:     newSender(ctx, d, log),
 		datacenter: datacenter,
 		hold:       hold,
 		changed:    make(chan []swim.Member, 1),

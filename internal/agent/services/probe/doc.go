@@ -6,7 +6,7 @@
 // every interval, counted from start to start. A run never overlaps the one
 // before: if it takes longer than the interval, the next one begins at once.
 //
-//	r := probe.New(probe.Options{LocalScripts: true, Report: report})
+//	r := probe.New(probe.Options{Network: network.System, Report: report})
 //	r.Start(def)  // calls report("service:web", "passing", "HTTP GET ...: 200 OK") again and again
 //	r.Stop(def.ID)
 //	r.Close()     // all of them, and waits

@@ -37,9 +37,9 @@ import (
 // A command that has not ended in time goes on running in the container,
 // because the API has no way to end it. Source: Docker Engine API, sections
 // Exec and ContainerAttach.
-func dockerCheck(ctx context.Context, host string, p *local.Probe, limit int) (status, output string) {
+func (pr prober) dockerCheck(ctx context.Context, host string, p *local.Probe, limit int) (status, output string) {
 	out := &tail{limit: limit}
-	code, err := newDocker(host).run(ctx, p, out)
+	code, err := pr.newDocker(host).run(ctx, p, out)
 	switch {
 	case err != nil:
 		return catalog.Critical, out.after(fmt.Sprintf("Docker check in %s: %v", p.Target, err))
@@ -63,13 +63,13 @@ type docker struct {
 	version string // of the API, with which paths begin: "/v1.47"
 }
 
-func newDocker(host string) *docker {
+func (pr prober) newDocker(host string) *docker {
 	network, addr, _ := strings.Cut(host, "://")
 	return &docker{client: http.Client{Transport: &http.Transport{
 		DisableKeepAlives:      true,
 		MaxResponseHeaderBytes: maxHeaders,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, addr)
+			return pr.net.DialContext(ctx, network, addr)
 		},
 	}}}
 }

@@ -86,7 +86,7 @@ func TestADockerChecksExitCodeIsTheStatus(t *testing.T) {
 		{"web", []string{"exit", "null", "half"}, catalog.Critical, "Docker check in web: the command has no exit code\nhalf"},
 		{"db", []string{"exit", "0"}, catalog.Critical, `Docker check in db: 404 Not Found: {"message":"No such container: db"}`},
 	} {
-		status, output := dockerCheck(t.Context(), host, &local.Probe{Target: c.container, Args: c.args}, 200)
+		status, output := system.dockerCheck(t.Context(), host, &local.Probe{Target: c.container, Args: c.args}, 200)
 		if status != c.status || output != c.output {
 			t.Errorf("%s %q: got %s %q, want %s %q", c.container, c.args, status, output, c.status, c.output)
 		}
@@ -97,11 +97,11 @@ func TestADockerCheckThatHangsIsCritical(t *testing.T) {
 	host := fakeDocker(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	seen := &cancelOn{tail: tail{limit: 200}, cancel: cancel}
-	_, err := newDocker(host).run(ctx, &local.Probe{Target: "web", Args: []string{"hang", "0", "begun"}}, seen)
+	_, err := system.newDocker(host).run(ctx, &local.Probe{Target: "web", Args: []string{"hang", "0", "begun"}}, seen)
 	if err == nil || seen.String() != "begun" {
 		t.Errorf("got %v, %q", err, seen)
 	}
-	if status, output := dockerCheck(t.Context(), "unix:///nowhere", &local.Probe{Target: "web"}, 200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
+	if status, output := system.dockerCheck(t.Context(), "unix:///nowhere", &local.Probe{Target: "web"}, 200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
 		t.Errorf("no Docker: got %s %q", status, output)
 	}
 }

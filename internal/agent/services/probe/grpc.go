@@ -27,13 +27,13 @@ import (
 //	HealthCheckResponse  field 1, enum:   0x08, 1 is SERVING
 //
 // Source: grpc/doc/PROTOCOL-HTTP2.md, grpc/doc/health-checking.md.
-func grpcCheck(ctx context.Context, p *local.Probe) (status, output string) {
+func (pr prober) grpcCheck(ctx context.Context, p *local.Probe) (status, output string) {
 	addr, service, _ := strings.Cut(p.Target, "/")
 	fail := func(err error) (string, string) {
 		return catalog.Critical, fmt.Sprintf("gRPC check %s: %v", p.Target, err)
 	}
 	scheme := "http"
-	tr := transport(ctx, p.TLS)
+	tr := pr.transport(p.TLS)
 	tr.DisableKeepAlives = false // HTTP/2 has no such mode
 	tr.Protocols = new(http.Protocols)
 	if p.TLS.Use {

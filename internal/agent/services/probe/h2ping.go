@@ -3,7 +3,6 @@ package probe
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/agent/services/local"
+	"praetor/internal/network"
 )
 
 // h2pingCheck sends an HTTP/2 PING frame and waits for its echo. This shows
@@ -24,8 +24,8 @@ import (
 //	+--------+------+-------+--------+---------+
 //
 // Source: RFC 9113, sections 3.4 (preface), 4.1 (frames) and 6.7 (PING).
-func h2pingCheck(ctx context.Context, p *local.Probe) (status, output string) {
-	if err := h2ping(ctx, p); err != nil {
+func (pr prober) h2pingCheck(ctx context.Context, p *local.Probe) (status, output string) {
+	if err := pr.h2ping(ctx, p); err != nil {
 		return catalog.Critical, fmt.Sprintf("HTTP/2 ping %s: %v", p.Target, err)
 	}
 	return catalog.Passing, fmt.Sprintf("HTTP/2 ping %s: success", p.Target)
@@ -48,8 +48,8 @@ const (
 	maxFrames = 100      // frames that may arrive before the echo
 )
 
-func h2ping(ctx context.Context, p *local.Probe) error {
-	conn, err := dialH2(ctx, p)
+func (pr prober) h2ping(ctx context.Context, p *local.Probe) error {
+	conn, err := pr.dialH2(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -64,17 +64,17 @@ func h2ping(ctx context.Context, p *local.Probe) error {
 
 // dialH2 connects. With TLS, it makes sure that the server speaks HTTP/2.
 // Without TLS, the client has to assume so (section 3.3).
-func dialH2(ctx context.Context, p *local.Probe) (net.Conn, error) {
+func (pr prober) dialH2(ctx context.Context, p *local.Probe) (net.Conn, error) {
 	if !p.TLS.Use {
-		return new(net.Dialer).DialContext(ctx, "tcp", p.Target)
+		return pr.net.DialContext(ctx, "tcp", p.Target)
 	}
-	cfg := tlsConfig(ctx, p.TLS)
+	cfg := pr.tlsConfig(p.TLS)
 	cfg.NextProtos = []string{"h2"}
-	conn, err := (&tls.Dialer{Config: cfg}).DialContext(ctx, "tcp", p.Target)
+	conn, err := network.DialTLS(ctx, pr.net, p.Target, cfg)
 	if err != nil {
 		return nil, err
 	}
-	if proto := conn.(*tls.Conn).ConnectionState().NegotiatedProtocol; proto != "h2" { // a tls.Dialer always returns a *tls.Conn
+	if conn.ConnectionState().NegotiatedProtocol != "h2" {
 		conn.Close()
 		return nil, errors.New("the server speaks TLS, but no HTTP/2")
 	}

@@ -45,7 +45,7 @@ func TestAnHTTP2ServerEchoesThePing(t *testing.T) {
 		{"nobody", "http://127.0.0.1:1", local.TLS{}, catalog.Critical, "refused"},
 	} {
 		_, addr, _ := strings.Cut(c.url, "://")
-		status, output := h2pingCheck(t.Context(), &local.Probe{Target: addr, TLS: c.tls})
+		status, output := system.h2pingCheck(t.Context(), &local.Probe{Target: addr, TLS: c.tls})
 		told := false
 		for _, part := range strings.Split(c.output, "|") {
 			told = told || strings.Contains(output, part)

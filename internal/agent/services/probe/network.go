@@ -15,6 +15,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/agent/services/local"
+	"praetor/internal/network"
 )
 
 // maxHeaders is the largest size of an answer's header, in bytes.
@@ -22,7 +23,7 @@ const maxHeaders = 64 << 10
 
 // httpCheck makes the request and judges the status code. It follows up to ten
 // redirects, unless the definition forbids it.
-func httpCheck(ctx context.Context, p *local.Probe, limit int) (status, output string) {
+func (pr prober) httpCheck(ctx context.Context, p *local.Probe, limit int) (status, output string) {
 	method := p.Request.Method
 	if method == "" {
 		method = http.MethodGet
@@ -39,7 +40,7 @@ func httpCheck(ctx context.Context, p *local.Probe, limit int) (status, output s
 	if host := req.Header.Get("Host"); host != "" {
 		req.Host = host
 	}
-	tr := transport(ctx, p.TLS)
+	tr := pr.transport(p.TLS)
 	defer tr.CloseIdleConnections()
 	client := http.Client{Transport: tr}
 	if p.Request.NoRedirect {
@@ -67,22 +68,20 @@ func httpCheck(ctx context.Context, p *local.Probe, limit int) (status, output s
 // because a check must find out whether the service accepts new ones. The
 // agent's environment variables HTTP_PROXY, HTTPS_PROXY and NO_PROXY name a
 // proxy. Targets on this machine are reached without one.
-func transport(ctx context.Context, t local.TLS) *http.Transport {
+func (pr prober) transport(t local.TLS) *http.Transport {
 	return &http.Transport{
 		Proxy:                  http.ProxyFromEnvironment,
+		DialContext:            pr.net.DialContext,
 		DisableKeepAlives:      true,
 		MaxResponseHeaderBytes: maxHeaders,
-		TLSClientConfig:        tlsConfig(ctx, t),
+		TLSClientConfig:        pr.tlsConfig(t),
 	}
 }
 
-// agentTLS is the key of Options.TLS in the context of a check.
-type agentTLS struct{}
-
-func tlsConfig(ctx context.Context, t local.TLS) *tls.Config {
+func (pr prober) tlsConfig(t local.TLS) *tls.Config {
 	c := &tls.Config{}
-	if ofAgent, _ := ctx.Value(agentTLS{}).(func() *tls.Config); ofAgent != nil {
-		c = ofAgent()
+	if pr.tls != nil {
+		c = pr.tls()
 	}
 	c.InsecureSkipVerify, c.ServerName = t.SkipVerify, cmp.Or(t.ServerName, c.ServerName)
 	return c
@@ -90,12 +89,14 @@ func tlsConfig(ctx context.Context, t local.TLS) *tls.Config {
 
 // tcpCheck connects. If a name has several addresses, one that answers is
 // enough.
-func tcpCheck(ctx context.Context, p *local.Probe) (status, output string) {
-	dial := new(net.Dialer).DialContext
+func (pr prober) tcpCheck(ctx context.Context, p *local.Probe) (status, output string) {
+	var conn net.Conn
+	var err error
 	if p.TLS.Use {
-		dial = (&tls.Dialer{Config: tlsConfig(ctx, p.TLS)}).DialContext
+		conn, err = network.DialTLS(ctx, pr.net, p.Target, pr.tlsConfig(p.TLS))
+	} else {
+		conn, err = pr.net.DialContext(ctx, "tcp", p.Target)
 	}
-	conn, err := dial(ctx, "tcp", p.Target)
 	if err != nil {
 		return catalog.Critical, err.Error()
 	}
@@ -105,8 +106,8 @@ func tcpCheck(ctx context.Context, p *local.Probe) (status, output string) {
 
 // udpCheck sends an empty datagram and waits for any answer. Silence is
 // critical, because a machine that is switched off is silent, too.
-func udpCheck(ctx context.Context, p *local.Probe) (status, output string) {
-	conn, err := new(net.Dialer).DialContext(ctx, "udp", p.Target)
+func (pr prober) udpCheck(ctx context.Context, p *local.Probe) (status, output string) {
+	conn, err := pr.net.DialContext(ctx, "udp", p.Target)
 	if err != nil {
 		return catalog.Critical, err.Error()
 	}

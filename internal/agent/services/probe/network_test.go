@@ -16,7 +16,10 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/agent/services/local"
+	"praetor/internal/network"
 )
+
+var system = prober{net: network.System}
 
 func TestTheHTTPStatusIsTheStatus(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -34,7 +37,7 @@ func TestTheHTTPStatusIsTheStatus(t *testing.T) {
 		302: catalog.Passing, // followed to /200
 	} {
 		p := &local.Probe{Target: fmt.Sprint(srv.URL, "/", code)}
-		status, output := httpCheck(t.Context(), p, 1000)
+		status, output := system.httpCheck(t.Context(), p, 1000)
 		if status != want {
 			t.Errorf("%d: got %s %q, want %s", code, status, output, want)
 		}
@@ -44,7 +47,7 @@ func TestTheHTTPStatusIsTheStatus(t *testing.T) {
 		}
 	}
 	p := &local.Probe{Target: srv.URL + "/302", Request: local.Request{NoRedirect: true}}
-	if status, output := httpCheck(t.Context(), p, 1000); status != catalog.Critical || !strings.Contains(output, "302 Found") {
+	if status, output := system.httpCheck(t.Context(), p, 1000); status != catalog.Critical || !strings.Contains(output, "302 Found") {
 		t.Errorf("a redirect that is not followed: got %s %q", status, output)
 	}
 }
@@ -58,7 +61,7 @@ func TestTheHTTPRequestFollowsTheDefinition(t *testing.T) {
 	p := &local.Probe{Target: srv.URL, Request: local.Request{
 		Method: "PUT", Body: "hello", Header: map[string][]string{"x-two": {"1", "2"}, "Host": {"web.example"}},
 	}}
-	_, output := httpCheck(t.Context(), p, 1000)
+	_, output := system.httpCheck(t.Context(), p, 1000)
 	if want := "PUT web.example [1 2] Consul Health Check hello\n"; !strings.HasSuffix(output, "Output: "+want) {
 		t.Errorf("got %q, want %q", output, want)
 	}
@@ -73,7 +76,7 @@ func TestAnEndlessHTTPBodyIsNotReadToItsEnd(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
-	status, output := httpCheck(t.Context(), &local.Probe{Target: srv.URL}, 200)
+	status, output := system.httpCheck(t.Context(), &local.Probe{Target: srv.URL}, 200)
 	if status != catalog.Passing || len(output) != 200 {
 		t.Errorf("got %s, %d bytes", status, len(output))
 	}
@@ -86,7 +89,7 @@ func TestAnHTTPServerThatDoesNotAnswerIsCritical(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer srv.Close()
-	status, output := httpCheck(ctx, &local.Probe{Target: srv.URL}, 200)
+	status, output := system.httpCheck(ctx, &local.Probe{Target: srv.URL}, 200)
 	if status != catalog.Critical || !strings.Contains(output, "context canceled") {
 		t.Errorf("got %s %q", status, output)
 	}
@@ -98,11 +101,11 @@ func TestHTTPSVerifiesTheCertificateUnlessSwitchedOff(t *testing.T) {
 	srv.StartTLS()
 	defer srv.Close()
 	p := &local.Probe{Target: srv.URL}
-	if status, output := httpCheck(t.Context(), p, 200); status != catalog.Critical || !strings.Contains(output, "certificate") {
+	if status, output := system.httpCheck(t.Context(), p, 200); status != catalog.Critical || !strings.Contains(output, "certificate") {
 		t.Errorf("unknown certificate: got %s %q", status, output)
 	}
 	p.TLS.SkipVerify = true
-	if status, output := httpCheck(t.Context(), p, 200); status != catalog.Passing {
+	if status, output := system.httpCheck(t.Context(), p, 200); status != catalog.Passing {
 		t.Errorf("verification skipped: got %s %q", status, output)
 	}
 }
@@ -113,11 +116,11 @@ func TestTCPConnects(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &local.Probe{Target: l.Addr().String()}
-	if status, output := tcpCheck(t.Context(), p); status != catalog.Passing || output != "TCP connect "+p.Target+": Success" {
+	if status, output := system.tcpCheck(t.Context(), p); status != catalog.Passing || output != "TCP connect "+p.Target+": Success" {
 		t.Errorf("got %s %q", status, output)
 	}
 	l.Close()
-	if status, output := tcpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
+	if status, output := system.tcpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
 		t.Errorf("after close: got %s %q", status, output)
 	}
 }
@@ -139,16 +142,16 @@ func TestUDPPassesIfItAnswers(t *testing.T) {
 		}
 	}()
 	go func() { l.WriteTo(nil, <-asked) }() // an empty answer is one
-	if status, output := udpCheck(t.Context(), p); status != catalog.Passing || output != "UDP connect "+p.Target+": Success" {
+	if status, output := system.udpCheck(t.Context(), p); status != catalog.Passing || output != "UDP connect "+p.Target+": Success" {
 		t.Errorf("got %s %q", status, output)
 	}
 	ctx, timeout := context.WithCancel(t.Context())
 	go func() { <-asked; timeout() }()
-	if status, output := udpCheck(ctx, p); status != catalog.Critical || output != "UDP connect "+p.Target+": no answer in time" {
+	if status, output := system.udpCheck(ctx, p); status != catalog.Critical || output != "UDP connect "+p.Target+": no answer in time" {
 		t.Errorf("silence: got %s %q", status, output)
 	}
 	l.Close()
-	if status, output := udpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
+	if status, output := system.udpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
 		t.Errorf("after close: got %s %q", status, output)
 	}
 }
@@ -158,7 +161,7 @@ func TestUDPPassesIfItAnswers(t *testing.T) {
 func TestHTTPUsesTheProxyOfTheEnvironment(t *testing.T) {
 	const inner = "PRAETOR_TEST_PROXIED" // the address that is checked
 	if target := os.Getenv(inner); target != "" {
-		if status, output := httpCheck(t.Context(), &local.Probe{Target: target}, 200); status != catalog.Passing {
+		if status, output := system.httpCheck(t.Context(), &local.Probe{Target: target}, 200); status != catalog.Passing {
 			t.Errorf("%s: got %s %q", target, status, output)
 		}
 		return
@@ -230,7 +233,7 @@ func TestGRPCAsksTheHealthService(t *testing.T) {
 		{"/unknown", catalog.Critical, "/unknown: the service is not serving (state 0)"},
 		{"/other", catalog.Critical, "/other: gRPC status \"5\": unknown service"},
 	} {
-		status, output := grpcCheck(t.Context(), &local.Probe{Target: addr + c.service})
+		status, output := system.grpcCheck(t.Context(), &local.Probe{Target: addr + c.service})
 		if want := "gRPC check " + addr + c.output; status != c.status || output != want {
 			t.Errorf("%q: got %s %q, want %s %q", c.service, status, output, c.status, want)
 		}
@@ -256,7 +259,7 @@ func TestGRPCLeavesNoConnectionBehind(t *testing.T) {
 	for range 20 { // a stream that has just been given up keeps its connection busy in some runs
 		ctx, giveUp := context.WithCancel(t.Context())
 		go func() { <-asked; giveUp() }()
-		if status, output := grpcCheck(ctx, &local.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
+		if status, output := system.grpcCheck(ctx, &local.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
 			t.Fatalf("a server that hangs: %s %s", status, output)
 		}
 		<-closed
@@ -266,10 +269,10 @@ func TestGRPCLeavesNoConnectionBehind(t *testing.T) {
 func TestGRPCToAServerWithoutGRPCIsCritical(t *testing.T) {
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
-	if status, _ := grpcCheck(t.Context(), &local.Probe{Target: plain.Listener.Addr().String()}); status != catalog.Critical {
+	if status, _ := system.grpcCheck(t.Context(), &local.Probe{Target: plain.Listener.Addr().String()}); status != catalog.Critical {
 		t.Errorf("HTTP/1 server: got %s", status)
 	}
-	if status, _ := grpcCheck(t.Context(), &local.Probe{Target: "127.0.0.1:1", TLS: local.TLS{Use: true}}); status != catalog.Critical {
+	if status, _ := system.grpcCheck(t.Context(), &local.Probe{Target: "127.0.0.1:1", TLS: local.TLS{Use: true}}); status != catalog.Critical {
 		t.Errorf("no server: got %s", status)
 	}
 }
@@ -290,7 +293,7 @@ func TestATCPCheckWithTLSVerifiesTheServer(t *testing.T) {
 	defer srv.Close()
 	for skip, want := range map[bool]string{true: "passing", false: "critical"} {
 		p := local.Probe{Target: srv.Listener.Addr().String(), TLS: local.TLS{Use: true, SkipVerify: skip}}
-		if status, output := tcpCheck(t.Context(), &p); status != want {
+		if status, output := system.tcpCheck(t.Context(), &p); status != want {
 			t.Errorf("tls_skip_verify = %v: %s, %s", skip, status, output)
 		}
 	}

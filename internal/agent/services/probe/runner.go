@@ -4,12 +4,13 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
 	"praetor/catalog"
 	"praetor/internal/agent/services/local"
+	"praetor/internal/entropy"
+	"praetor/internal/network"
 )
 
 // Disabled is the output of a script check that is not allowed to run.
@@ -26,7 +27,9 @@ type Options struct {
 	LocalScripts bool // run script checks from files
 	// TLS returns new settings for each run of a check, which adds its own. nil
 	// means the system's CAs, and no certificate.
-	TLS func() *tls.Config
+	TLS     func() *tls.Config
+	Network network.Network // connects to the targets of checks
+	Rand    entropy.Source  // spreads the first runs
 	// Report takes each result. It is called from many goroutines. While it
 	// blocks, the check does not run again.
 	Report func(id, status, output string)
@@ -48,7 +51,7 @@ type Runner struct {
 
 // New returns a Runner without checks.
 func New(opt Options) *Runner {
-	return &Runner{opt: opt, probe: probe, scripts: make(chan struct{}, maxScripts), runs: map[string]context.CancelFunc{}}
+	return &Runner{opt: opt, probe: prober{opt.Network, opt.TLS}.probe, scripts: make(chan struct{}, maxScripts), runs: map[string]context.CancelFunc{}}
 }
 
 // Start runs the check from now on. It replaces a check with the same ID, and
@@ -67,7 +70,7 @@ func (r *Runner) Start(def local.Check) (warning string) {
 	if cancel := r.runs[def.ID]; cancel != nil {
 		cancel()
 	}
-	ctx, cancel := context.WithCancel(context.WithValue(context.Background(), agentTLS{}, r.opt.TLS))
+	ctx, cancel := context.WithCancel(context.Background())
 	r.runs[def.ID] = cancel
 	if !r.allowed(def) {
 		status := disabledStatus(def)
@@ -119,7 +122,7 @@ func (r *Runner) Close() {
 
 // loop runs one check until the context ends.
 func (r *Runner) loop(ctx context.Context, def local.Check) {
-	timer := time.NewTimer(rand.N(min(def.Probe.Interval, firstWithin)))
+	timer := time.NewTimer(r.opt.Rand.Duration(min(def.Probe.Interval, firstWithin)))
 	defer timer.Stop()
 	for {
 		select {
@@ -200,24 +203,30 @@ func endsInTime(ctx context.Context, ended <-chan struct{}) bool {
 	}
 }
 
+// prober runs single probes.
+type prober struct {
+	net network.Network
+	tls func() *tls.Config // see Options.TLS
+}
+
 // probe runs a check that needs nothing but its definition.
-func probe(ctx context.Context, def local.Check) (status, output string) {
+func (pr prober) probe(ctx context.Context, def local.Check) (status, output string) {
 	p, limit := &def.Probe, def.Policy.OutputMax
 	switch p.Kind {
 	case local.KindScript:
 		return script(ctx, p, limit)
 	case local.KindDocker:
-		return dockerCheck(ctx, dockerHost(), p, limit)
+		return pr.dockerCheck(ctx, dockerHost(), p, limit)
 	case local.KindHTTP:
-		return httpCheck(ctx, p, limit)
+		return pr.httpCheck(ctx, p, limit)
 	case local.KindTCP:
-		return tcpCheck(ctx, p)
+		return pr.tcpCheck(ctx, p)
 	case local.KindUDP:
-		return udpCheck(ctx, p)
+		return pr.udpCheck(ctx, p)
 	case local.KindGRPC:
-		return grpcCheck(ctx, p)
+		return pr.grpcCheck(ctx, p)
 	case local.KindH2Ping:
-		return h2pingCheck(ctx, p)
+		return pr.h2pingCheck(ctx, p)
 	}
 	return catalog.Critical, "this agent cannot run checks of kind " + string(p.Kind)
 }

@@ -1,0 +1,16 @@
+package transport
+
+import (
+	"net"
+	"net/netip"
+
+	"praetor/internal/network"
+)
+
+// plain connects over the system's network, without TLS.
+var plain = Dialer{network.System, greetPlain}
+
+func greetPlain(c net.Conn, _ netip.AddrPort, protocol byte) (net.Conn, error) {
+	_, err := c.Write([]byte{protocol})
+	return c, err
+}
