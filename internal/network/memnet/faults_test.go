@@ -72,6 +72,17 @@ func TestAOneWayPartitionDeliversTheRequestButNotTheResponse(t *testing.T) {
 	})
 }
 
+func TestOneRetransmissionTimeoutRepairsAllThatAPartitionDropped(t *testing.T) {
+	withPair(t, func(t *testing.T, p pair) {
+		heal := p.Add(Rule{Loss: 1})
+		for _, b := range []byte("abcdef") {
+			p.client.Write([]byte{b})
+		}
+		heal()
+		wantRead(t, p.server, minRetransmit+time.Millisecond, "abcdef", os.ErrDeadlineExceeded)
+	})
+}
+
 func TestAPartitionOfOnePortSparesTheOthers(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		p.Add(Rule{To: addrB, Port: 1, Loss: 1})

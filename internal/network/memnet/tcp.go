@@ -115,7 +115,7 @@ func (c *conn) advance() {
 		switch acked := c.arrive(s); {
 		case c.err != 0:
 		case acked:
-			c.unacked, c.retransmits = slices.Delete(c.unacked, 0, 1), 0
+			c.acknowledge()
 		case c.retransmits == maxRetransmits:
 			c.fail(syscall.ETIMEDOUT)
 		default:
@@ -123,6 +123,18 @@ func (c *conn) advance() {
 			c.retransmits++
 		}
 	}
+}
+
+// acknowledge removes the first segment. If that took a retransmission, the sender now
+// knows which of the others are missing, and resends them without waiting for a timeout.
+func (c *conn) acknowledge() {
+	c.unacked = slices.Delete(c.unacked, 0, 1)
+	for i := range c.unacked {
+		if c.retransmits > 0 && c.unacked[i].lost {
+			c.launch(&c.unacked[i], 0)
+		}
+	}
+	c.retransmits = 0
 }
 
 // arrive hands s to the peer, and reports whether the acknowledgment gets back. A peer
