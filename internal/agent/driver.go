@@ -147,6 +147,9 @@ func (d *driver) snapshotData(r raft.SnapshotRead, b []byte, last bool, err erro
 
 // request makes a request to the core and waits for its Answer.
 func (d *driver) request(ctx context.Context, ask func(now time.Duration, id server.RequestID)) (server.Answer, error) {
+	if transport.Leaderless(ctx) {
+		return server.Answer{}, state.ErrNoLeader
+	}
 	c := make(chan server.Answer, 1)
 	err := d.Post(ctx, func(now time.Duration) {
 		d.nextID++

@@ -30,7 +30,7 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 	d := newDriver(core, a.lan, a.fail, a.log)
 	a.driver = d
 	a.others = &datacenters{
-		Datacenters: transport.NewDatacenters(ctx, a.dialer(a.trust.GreetWAN), a.cfg.Node.Datacenter, a.id, a.log),
+		Datacenters: transport.NewDatacenters(ctx, a.dialer(a.trust.GreetWAN), a.cfg.Node.Datacenter, a.id, a.cfg.Raft.LeaderWait, a.log),
 		network:     a.opts.Network,
 		self:        a.cfg.Node.Name + "." + a.cfg.Node.Datacenter,
 	}
@@ -62,6 +62,10 @@ func (a *Agent) serveServers(ctx context.Context, l net.Listener, users http.Han
 	} else {
 		a.goRun(func() { a.reportUnguarded(ctx) })
 	}
+	answers = transport.ReportLeader(func() (string, time.Duration) {
+		st := a.driver.server.Status()
+		return st.Address, a.driver.Now() - st.LeaderSince
+	}, answers)
 	answers = transport.OnlyOwn(a.driver.server.Status, answers)
 	port := transport.NewPort(l, limit.SystemFiles().Port(transport.PortConns+transport.PortReserve), answers, a.driver.receive, a.log)
 	port.Secure(a.trust)

@@ -10,8 +10,7 @@
 //
 //	var list roster.ServerList
 //	list.Update(pool.Members(), "dc1", clientID)
-//	addr := list.Addrs()[0] // ask this one
-//	list.Demote(addr)       // it did not answer: ask the next one
+//	servers.Update(list.Servers()) // a forward.Pool, which selects one for each request
 //
 // The list holds the servers of one datacenter, and of those only the ones that
 // belong to the client's own cluster. [Home] remembers which cluster that is.

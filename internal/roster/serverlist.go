@@ -1,26 +1,28 @@
 package roster
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
+	"praetor/internal/driver/forward"
 	"praetor/swim"
 )
 
-// ServerList lists the servers that a client asks, in order: it asks the first
-// one as long as that answers. They belong to the client's own cluster, its
-// Home. The zero value knows no server.
+// ServerList lists the servers that a client may ask. They belong to the client's
+// own cluster, its Home. The zero value knows no server.
 type ServerList struct {
 	Home Home // keep it on disk, and set it before the first Update
 
 	addrs     []netip.AddrPort
+	servers   []forward.Server
 	forming   bool
 	strangers string
 }
 
-// Update takes the live servers of the client's cluster from the members of the
-// gossip pool. The server in use stays in use while it lives. The order of the
-// others depends on the client's ID, so that clients spread over the servers.
+// Update takes the servers of the client's cluster from the members of the gossip
+// pool. Their order depends on the client's ID, so that clients spread over them.
+// Those that gossip believes failed come last: a partition may just have healed.
 //
 // A server of the first release may belong to a cluster without saying so until
 // it restarts. It is asked after the others.
@@ -32,7 +34,7 @@ func (l *ServerList) Update(ms []swim.Member, datacenter, clientID string) {
 		}
 	}
 	l.Home.settle(servers)
-	var own, silent []netip.AddrPort
+	var own, silent, failed []netip.AddrPort
 	l.forming = false
 	for _, s := range servers {
 		switch {
@@ -42,30 +44,30 @@ func (l *ServerList) Update(ms []swim.Member, datacenter, clientID string) {
 			silent = append(silent, s.Agent.Addr)
 		case s.live() && s.Cluster == 0:
 			l.forming = true
+		case s.State == swim.Dead && s.Agent.Addr.IsValid() && s.Cluster == l.Home.Cluster && (s.Cluster != 0 || !s.SaysCluster):
+			failed = append(failed, s.Agent.Addr)
 		}
 	}
 	l.strangers = l.Home.strangers(servers)
-	l.addrs = append(l.order(own, clientID), l.order(silent, clientID)...)
-}
-
-// order returns a new list that begins with the server in use if it is among
-// these, and otherwise with one that depends on the client's ID.
-func (l *ServerList) order(addrs []netip.AddrPort, clientID string) []netip.AddrPort {
-	if len(addrs) == 0 {
-		return nil
-	}
-	addrs = rotate(addrs, placeOf(clientID)%len(addrs))
-	if len(l.addrs) > 0 {
-		if i := slices.Index(addrs, l.addrs[0]); i > 0 {
-			addrs = rotate(addrs, i)
+	l.addrs, l.servers = slices.Concat(spread(own, clientID), spread(silent, clientID)), nil
+	for i, addr := range slices.Concat(l.addrs, spread(failed, clientID)) {
+		if !slices.Contains(l.addrs[:min(i, len(l.addrs))], addr) { // a live server may have a failed one's address
+			l.servers = append(l.servers, forward.Server{Addr: addr, Avoid: i >= cmp.Or(len(own), len(silent))})
 		}
 	}
-	return addrs
 }
 
-// Addrs returns the servers' addresses in the order in which to ask them. The
-// slice is not modified later.
+// spread rotates the addresses by an amount that depends on the client's ID.
+func spread(addrs []netip.AddrPort, clientID string) []netip.AddrPort {
+	n := placeOf(clientID) % max(len(addrs), 1)
+	return slices.Concat(addrs[n:], addrs[:n])
+}
+
+// Addrs returns the addresses of the live servers. The slice is not modified later.
 func (l *ServerList) Addrs() []netip.AddrPort { return l.addrs }
+
+// Servers returns all servers, for [forward.Pool.Update].
+func (l *ServerList) Servers() []forward.Server { return l.servers }
 
 // Forming reports whether there is no server to ask yet, but there are servers
 // that will form or join a cluster.
@@ -75,18 +77,6 @@ func (l *ServerList) Forming() bool { return len(l.addrs) == 0 && l.forming }
 // because they belong to another cluster, and what to do about it. It returns
 // "" if there are none.
 func (l *ServerList) Strangers() string { return l.strangers }
-
-// Demote moves a server that did not answer from the front to the end.
-func (l *ServerList) Demote(addr netip.AddrPort) {
-	if len(l.addrs) > 1 && l.addrs[0] == addr {
-		l.addrs = rotate(l.addrs, 1)
-	}
-}
-
-// rotate returns a copy that begins at the n-th address.
-func rotate(addrs []netip.AddrPort, n int) []netip.AddrPort {
-	return slices.Concat(addrs[n:], addrs[:n])
-}
 
 // placeOf turns an ID into a number, always the same.
 func placeOf(id string) int {

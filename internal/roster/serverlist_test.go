@@ -2,7 +2,6 @@ package roster
 
 import (
 	"net/netip"
-	"slices"
 	"testing"
 
 	"praetor/swim"
@@ -15,7 +14,7 @@ func serverMember(name, ip string, st swim.State) swim.Member {
 	}
 }
 
-func TestAClientStaysWithTheServerThatItUsesWhileThatLives(t *testing.T) {
+func TestAClientListsFailedServersLast(t *testing.T) {
 	ms := []swim.Member{
 		serverMember("n1", "10.0.0.1", swim.Alive), serverMember("n2", "10.0.0.2", swim.Suspect), serverMember("n3", "10.0.0.3", swim.Alive),
 		serverMember("n4", "10.0.0.4", swim.Dead), {Name: "a1", Tags: ClientTags("dc1", "x")},
@@ -25,24 +24,10 @@ func TestAClientStaysWithTheServerThatItUsesWhileThatLives(t *testing.T) {
 	if n := len(l.Addrs()); n != 3 {
 		t.Fatalf("knows %d servers, want the 3 that live: %v", n, l.Addrs())
 	}
-	first := l.Addrs()[0]
-	l.Demote(first)
-	used := l.Addrs()[0]
-	if used == first || l.Addrs()[2] != first {
-		t.Errorf("%v was demoted, but the order is %v", first, l.Addrs())
-	}
-	l.Update(append(ms, serverMember("n0", "10.0.0.9", swim.Alive)), "dc1", "some client")
-	if l.Addrs()[0] != used || len(l.Addrs()) != 4 {
-		t.Errorf("used %v, but a newcomer made it %v", used, l.Addrs())
-	}
-	for i := range ms {
-		if ms[i].Addr.Addr() == used.Addr() {
-			ms[i].State = swim.Dead
+	for i, s := range l.Servers() {
+		if failed := s.Addr.Addr() == ms[3].Addr.Addr(); s.Avoid != failed || failed != (i == 3) || len(l.Servers()) != 4 {
+			t.Errorf("the servers are %v", l.Servers())
 		}
-	}
-	l.Update(ms, "dc1", "some client")
-	if slices.Contains(l.Addrs(), used) || len(l.Addrs()) != 2 {
-		t.Errorf("%v has died, but the list is %v", used, l.Addrs())
 	}
 	l.Update(ms, "dc2", "some client")
 	if len(l.Addrs()) != 0 {

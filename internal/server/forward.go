@@ -86,6 +86,9 @@ func (s *Server) receiveReply(now time.Duration, from raft.NodeID, r *Reply) {
 	if !ok || w.to != from {
 		return
 	}
+	if s.writes.orphansAt > 0 && from != s.raft.Leader() {
+		s.awaitOldLeader(now) // it is still replying
+	}
 	if r.Code == codeNotLeader || r.Code == codeNoLeader {
 		sendsBack.Hit()
 		s.retryLater(w)
@@ -95,6 +98,33 @@ func (s *Server) receiveReply(now time.Duration, from raft.NodeID, r *Reply) {
 		return
 	}
 	s.finish(w, r.Result, codeErrors[r.Code])
+}
+
+// orphanHeartbeats is how many heartbeat intervals a former leader has to reply to
+// the writes that were forwarded to it. One that is still connected replies as soon
+// as it hears from its successor.
+const orphanHeartbeats = 10
+
+// awaitOldLeader starts that period. It is called when a new leader is known.
+func (s *Server) awaitOldLeader(now time.Duration) {
+	if len(s.writes.forwarded) > 0 {
+		s.writes.orphansAt = now + orphanHeartbeats*s.heartbeat()
+	}
+}
+
+// expireForwards fails the writes that a former leader has not replied to. They may
+// be in its log, so they cannot be sent to the new leader.
+func (s *Server) expireForwards(now time.Duration) {
+	if s.writes.orphansAt == 0 || now < s.writes.orphansAt {
+		return
+	}
+	s.writes.orphansAt = 0
+	leader := s.raft.Leader()
+	for _, w := range s.writes.all { // in order of arrival
+		if w.stage == forwarded && leader != "" && w.to != leader {
+			s.finish(w, state.Result{}, state.ErrTimeout)
+		}
+	}
 }
 
 // retryLater lets a forwarded write wait again. The other server has done

@@ -139,6 +139,7 @@ func (s *Server) Tick(now time.Duration) {
 		s.Pool.Tick(now)
 	}
 	s.expireWrites(now)
+	s.expireForwards(now)
 	s.expireReads(now)
 	s.writeCoordinates(now)
 	s.cleanUp(now)
@@ -161,6 +162,9 @@ func (s *Server) Deadline() time.Duration {
 	}
 	if at, ok := s.coordinates.deadline(); ok {
 		d = min(d, at)
+	}
+	if s.writes.orphansAt > 0 {
+		d = min(d, s.writes.orphansAt)
 	}
 	if s.retryAt > 0 {
 		d = min(d, s.retryAt)
@@ -329,6 +333,7 @@ func (s *Server) noticeLeadership(now time.Duration) {
 	l := leadership{s.raft.Role(), s.raft.Leader(), s.raft.Term()}
 	if l != s.lastSeen {
 		if l.leader != "" && (l.leader != s.lastSeen.leader || l.role != s.lastSeen.role) {
+			s.awaitOldLeader(now)
 			s.redispatch(now)
 		}
 		if l.role == raft.Leader && s.lastSeen.role != raft.Leader {
@@ -365,5 +370,5 @@ func (s *Server) publishTimes(now time.Duration) {
 	if s.Current(now) {
 		s.contact.at.Store(int64(now))
 	}
-	s.publishStatus()
+	s.publishStatus(now)
 }

@@ -33,10 +33,12 @@ type Status struct {
 	Leading bool
 	Leader  raft.NodeID // "" if none is known
 	Address string      // the leader's server port; "" if none is known
-	Term    raft.Term
-	Role    raft.Role
-	Cluster raft.ClusterID // 0: this server belongs to none yet
-	Config  raft.Configuration
+	// LeaderSince is when this server learned of Leader.
+	LeaderSince time.Duration
+	Term        raft.Term
+	Role        raft.Role
+	Cluster     raft.ClusterID // 0: this server belongs to none yet
+	Config      raft.Configuration
 	// ConfigIndex is the log index of Config, which is committed once Commit has
 	// reached it.
 	ConfigIndex raft.Index
@@ -60,7 +62,7 @@ func (s *Server) Status() *Status { return s.status.Load() }
 func (st *Status) Serves(home raft.ClusterID) bool { return home == 0 || home == st.Cluster }
 
 // publishStatus updates the Status if something in it has changed.
-func (s *Server) publishStatus() {
+func (s *Server) publishStatus(now time.Duration) {
 	old := s.status.Load()
 	if old != nil && s.describedBy(old) {
 		return
@@ -77,6 +79,9 @@ func (s *Server) publishStatus() {
 
 		ConfigIndex: s.raft.ConfigIndex(), // a truncation may change it alone
 		configTerm:  s.raft.ConfigTerm(),
+	}
+	if n.LeaderSince = now; old != nil && old.Leader == leader && old.Term == n.Term {
+		n.LeaderSince = old.LeaderSince
 	}
 	if s.inCluster() {
 		n.Cluster = s.raft.Cluster()

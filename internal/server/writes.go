@@ -58,6 +58,7 @@ type writes struct {
 	proposed  map[raft.Index]*write
 	byRequest map[RequestID]*write // the driver's
 	nextID    forwardID
+	orphansAt time.Duration // when writes that were forwarded to a former leader fail; 0: never
 }
 
 func newWrites(firstID forwardID) writes {

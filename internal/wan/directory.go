@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"praetor/internal/driver/forward"
 	"praetor/internal/roster"
 	"praetor/swim"
 )
@@ -23,15 +24,8 @@ type Directory struct {
 
 type datacenter struct {
 	name     string
-	servers  []server      // in the order in which they are asked
+	pool     *forward.Pool
 	distance time.Duration // the median round-trip time to its servers
-}
-
-type server struct {
-	addr   netip.AddrPort
-	failed bool   // gossip says so
-	place  int    // its place in the order so far
-	random uint32 // orders new servers, differently for each server that asks
 }
 
 // unknown is a distance that was not measured. It is longer than any that was.
@@ -41,57 +35,39 @@ const unknown = time.Duration(math.MaxInt64)
 // server's own. It gives each server of a datacenter another order in which to ask
 // the servers of the next, so that they share the load.
 func New(own, id string) *Directory {
-	return &Directory{own, id, map[string]*datacenter{strings.ToLower(own): {name: own}}}
+	return &Directory{own, id, map[string]*datacenter{strings.ToLower(own): {name: own, pool: new(forward.Pool)}}}
 }
 
 // Update replaces the servers by those in the WAN pool. rtt returns the round-trip
-// time to a member, or 0 if it was not measured. A server that is asked stays the
-// first one while gossip says that it is alive.
+// time to a member, or 0 if it was not measured.
 func (d *Directory) Update(members []swim.Member, rtt func(member string) time.Duration) {
 	all := New(d.own, d.id).datacenters
 	rtts := map[string][]time.Duration{}
-	for _, m := range members {
+	servers := map[string][]forward.Server{}
+	shuffled := func(m swim.Member) uint32 { return crc32.ChecksumIEEE([]byte(d.id + m.Name)) }
+	for _, m := range slices.SortedStableFunc(slices.Values(members), func(a, b swim.Member) int { return cmp.Compare(shuffled(a), shuffled(b)) }) {
 		a := roster.AgentOf(m)
 		name := strings.ToLower(a.Datacenter)
 		if !a.Server || m.State.Gone() || name == "" {
 			continue
 		}
-		c := all[name]
-		if c == nil {
-			c = &datacenter{name: a.Datacenter}
-			all[name] = c
+		if all[name] == nil {
+			all[name] = &datacenter{name: a.Datacenter, pool: new(forward.Pool)}
 		}
-		c.servers = append(c.servers, server{
-			addr: a.Addr, failed: m.State == swim.Dead,
-			place: d.place(name, a.Addr), random: crc32.ChecksumIEEE([]byte(d.id + m.Name)),
-		})
+		servers[name] = append(servers[name], forward.Server{Addr: a.Addr, Avoid: m.State == swim.Dead})
 		if t := rtt(m.Name); t > 0 {
 			rtts[name] = append(rtts[name], t)
 		}
 	}
-	for name, c := range all { // unordered: each is sorted alone
-		slices.SortFunc(c.servers, func(a, b server) int {
-			if a.failed != b.failed {
-				return map[bool]int{true: 1, false: -1}[a.failed]
-			}
-			return cmp.Or(cmp.Compare(a.place, b.place), cmp.Compare(a.random, b.random), a.addr.Compare(b.addr))
-		})
+	for name, c := range all { // unordered: each is updated alone
+		if old := d.datacenters[name]; old != nil {
+			c.pool = old.pool
+		}
+		c.pool.Update(servers[name])
 		c.distance = median(rtts[name])
 	}
 	all[strings.ToLower(d.own)].distance = 0
 	d.datacenters = all
-}
-
-// place returns a server's place in the order so far. New servers come last.
-func (d *Directory) place(datacenter string, addr netip.AddrPort) int {
-	c := d.datacenters[datacenter]
-	if c == nil {
-		return 0
-	}
-	if i := slices.IndexFunc(c.servers, func(s server) bool { return s.addr == addr }); i >= 0 {
-		return i
-	}
-	return len(c.servers)
 }
 
 // median returns the median of all, or unknown if there is none.
@@ -118,29 +94,6 @@ func (d *Directory) Names() []string {
 		names[i] = c.name
 	}
 	return names
-}
-
-// Servers returns the servers of a datacenter in the order in which to ask them. If
-// the datacenter is not known, the error is a [NoPathError].
-func (d *Directory) Servers(datacenter string) ([]netip.AddrPort, error) {
-	c := d.datacenters[strings.ToLower(datacenter)]
-	if c == nil {
-		return nil, &NoPathError{datacenter, d.Names()}
-	}
-	addrs := make([]netip.AddrPort, len(c.servers))
-	for i, n := range c.servers {
-		addrs[i] = n.addr
-	}
-	return addrs, nil
-}
-
-// Failed moves a server that did not answer to the end of the order.
-func (d *Directory) Failed(datacenter string, addr netip.AddrPort) {
-	if c := d.datacenters[strings.ToLower(datacenter)]; c != nil {
-		slices.SortStableFunc(c.servers, func(a, b server) int {
-			return map[bool]int{true: 1}[a.addr == addr] - map[bool]int{true: 1}[b.addr == addr]
-		})
-	}
 }
 
 // A NoPathError says that no server of a datacenter is in the WAN pool.

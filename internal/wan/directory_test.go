@@ -26,11 +26,11 @@ func member(n int, dc string, state swim.State) swim.Member {
 // are asked.
 func asked(t *testing.T, d *Directory, dc string) (order []int) {
 	t.Helper()
-	addrs, err := d.Servers(dc)
+	pool, err := d.Route(dc, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, a := range addrs {
+	for _, a := range pool.Addrs() {
 		if a.Port() != 8300 {
 			t.Errorf("%v is not the port for requests", a)
 		}
@@ -49,10 +49,6 @@ func TestTheServerInUseStaysInUse(t *testing.T) {
 	d.Update(append(members, member(7, "dc2", swim.Alive)), far)
 	if got := asked(t, d, "dc2"); got[0] != first[0] || got[3] != 7 {
 		t.Errorf("with a newcomer %v is asked, not %v", got, first)
-	}
-	d.Failed("dc2", netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, byte(first[0])}), 8300))
-	if got := asked(t, d, "dc2"); got[0] != first[1] || got[3] != first[0] {
-		t.Errorf("when the first of %v did not answer, %v is asked", first, got)
 	}
 }
 
@@ -80,7 +76,7 @@ func TestNamesAreSortedByDistance(t *testing.T) {
 func TestAnUnknownNameTellsTheKnownOnes(t *testing.T) {
 	d := New("dc1", "a")
 	d.Update([]swim.Member{member(4, "dc2", swim.Alive)}, far)
-	_, err := d.Servers("dc9")
+	_, err := d.Route("dc9", "")
 	var none *NoPathError
 	if !errors.As(err, &none) || !strings.HasPrefix(err.Error(), "No path to datacenter") || !strings.Contains(err.Error(), "dc1, dc2") {
 		t.Errorf("%v", err)

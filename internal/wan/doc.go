@@ -7,18 +7,11 @@
 //	d := wan.New("dc1", serverID)
 //	d.Update(pool.Members(), pool.RTT) // whenever the members change
 //	d.Names()                          // [dc1 dc3 dc2]: the nearest first
-//	d.Servers("dc2")                   // in the order in which to ask them
-//	d.Failed("dc2", addr)              // it did not answer: ask the next one from now on
+//	d.Route("dc2", "")                 // its servers, as a forward.Pool
 //
 // A request goes from any agent to a server of its own datacenter, from there to one
-// server of the other datacenter, and there to the leader if needed. A [Route] has
-// the rules for the step between the datacenters:
-//
-//	r, err := d.Route("dc2", wan.Request{Reads: true})
-//	for server, patience, ok := r.Next(left); ok; server, patience, ok = r.Next(left) {
-//		... ask the server, for as long as patience says; end if it answers ...
-//		r.Failed(reached)
-//	}
+// server of the other datacenter, and there to the leader if needed. Package forward
+// selects the server for the step between the datacenters.
 //
 // One deadline holds for the whole way. A read is tried again on another server, a
 // write that may have arrived never. What was forwarded once is not forwarded again.

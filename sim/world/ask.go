@@ -62,7 +62,8 @@ func (w *world) forward(client string, f *forwarder, a history.Ask, done func(*h
 		}
 	}
 	op := &history.Op{Ask: a, Client: client, Via: h.name, Group: h.group, Begin: w.now}
-	f.ask(request{name: op.Request(), reads: !a.Kind.Writes(), data: []byte(a.Value), serve: func(at *process, reply func(any, error)) {
+	leader := (a.Kind.Writes() || a.Mode != state.Stale) && (a.Datacenter == "" || a.Datacenter == h.datacenter())
+	f.ask(request{name: op.Request(), reads: !a.Kind.Writes(), leader: leader, wait: a.Wait, data: []byte(a.Value), serve: func(at *process, reply func(any, error)) {
 		w.ask(client, at.host, a, func(op *history.Op) {
 			end(op)
 			reply(op.Index, nil)
@@ -70,7 +71,7 @@ func (w *world) forward(client string, f *forwarder, a history.Ask, done func(*h
 	}}, func(_ []byte, err error) {
 		if err != nil {
 			op.Reply, op.End = history.Reply{Outcome: history.Refused, Err: err}, w.now
-			if !errors.Is(err, errNoServers) && !errors.Is(err, errUnreachable) {
+			if !errors.Is(err, errNoServers) && !errors.Is(err, errUnreachable) && !errors.Is(err, state.ErrNoLeader) {
 				op.Outcome = history.Unknown
 			}
 			w.check.Datacenters.Answered(op, f.proc)

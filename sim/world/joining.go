@@ -173,13 +173,13 @@ func (o ownServer) instances(service string, done func([]catalog.Instance, error
 func (f *forwarder) known() bool { return len(f.list.Addrs()) > 0 }
 
 func (f *forwarder) write(cmd []byte, done func(state.Result, error)) {
-	f.ask(request{name: "write", data: cmd, serve: func(at *process, reply func(any, error)) {
+	f.ask(request{name: "write", leader: true, data: cmd, serve: func(at *process, reply func(any, error)) {
 		ownServer{at}.write(cmd, func(r state.Result, err error) { reply(r, err) })
 	}}, decodeAnswer(done))
 }
 
 func (f *forwarder) registered(node string, done func(local.View, error)) {
-	f.ask(request{name: "registered " + node, reads: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
+	f.ask(request{name: "registered " + node, reads: true, leader: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
 		ownServer{at}.registered(node, func(v local.View, err error) { reply(v, err) })
 	}}, decodeAnswer(done))
 }

@@ -180,6 +180,7 @@ func (k *keeper) members(ms []swim.Member, changes []swim.Event) {
 	}
 	if f, ok := k.servers.(*forwarder); ok {
 		f.list.Update(ms, k.proc.host.datacenter(), string(k.proc.host.id))
+		f.pool.Update(f.list.Servers())
 		k.proc.host.home = f.list.Home // durable before anybody is asked
 	}
 	if k.servers.known() {

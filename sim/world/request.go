@@ -4,106 +4,147 @@ import (
 	"encoding/json"
 	"errors"
 	"net/netip"
-	"slices"
 	"time"
 
+	"praetor/internal/driver/forward"
 	"praetor/internal/roster"
 	"praetor/internal/server"
+	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/sim/story"
 )
 
-// request is what a client agent asks a server for, over its forwarding
-// connection: what travels is what the real agent sends (package agent,
-// remote.go and internalapi.go).
+// request is what an agent asks a server for.
 type request struct {
 	name  string // for the trace
 	reads bool   // it changes nothing, so that asking another server does no harm
 	data  []byte
 	serve func(at *process, reply func(answer any, err error))
 
+	leader bool          // a server without a leader cannot serve it
+	wait   time.Duration // of a blocking query
 	within time.Duration // how long it may take in another datacenter; 0: answerWithin
 }
 
-// forwarder is the cluster as a client agent sees it: requests go to one server
-// over one connection, and to the next server if that one is gone.
+// forwarder is the cluster as a client agent sees it.
 type forwarder struct {
 	proc     *process
 	list     roster.ServerList
+	pool     forward.Pool
 	sessions map[int]int // by number of a host: the life of the server that a connection is open to
 }
-
-// The times of a forwarding connection, as the real agent has them.
-const (
-	forwardHold  = server.DefaultHoldTimeout // how long a request waits for a server that can be reached
-	forwardPause = 200 * time.Millisecond    // before all servers are asked once more
-)
 
 var (
 	errNoServers   = errors.New("No known Consul servers")
 	errUnreachable = errors.New("no server can be reached")
 )
 
-// attempt is a request on its way to one server after the other.
-type attempt struct {
-	*forwarder
-	request
-	give time.Duration // no more rounds after, of the world's time
-	todo []netip.AddrPort
-	home raft.ClusterID // that the servers must be of
-	done func(answer []byte, err error)
-}
-
 // ask makes a request. done is called once, unless the process ends before.
 func (f *forwarder) ask(r request, done func(answer []byte, err error)) {
-	a := &attempt{forwarder: f, request: r, give: f.proc.host.world.now + forwardHold, done: done}
-	a.round()
-}
-
-// round asks each server once, until one answers.
-func (a *attempt) round() {
-	a.home, a.todo = a.list.Home.Cluster, slices.Clone(a.list.Addrs())
-	if len(a.todo) == 0 && !a.list.Forming() {
-		a.done(nil, errNoServers)
+	if len(f.list.Servers()) == 0 && !f.list.Forming() {
+		done(nil, errNoServers)
 		return
 	}
-	a.next()
+	d := &forwarding{request: r, from: f.proc, sessions: f.sessions, pool: &f.pool, home: &f.list.Home.Cluster, done: done}
+	d.start(forward.Options{Redial: true})
 }
 
-// next asks the next server. When none of them could be reached it goes round
-// again, for as long as a server waits for a leader.
-func (a *attempt) next() {
-	w := a.proc.host.world
+// forwarding drives a forward.Request, as package transport does in the agent.
+type forwarding struct {
+	request
+	from     *process
+	sessions map[int]int
+	pool     *forward.Pool
+	home     *raft.ClusterID
+	done     func(answer []byte, err error)
+
+	policy  forward.Request
+	current *call // the attempt under way, or nil
+	steps   int   // a timer is valid only until the next step
+	lastErr error
+}
+
+func (f *forwarding) start(o forward.Options) {
+	o.Read, o.Wait, o.Hold = f.reads, f.wait, server.DefaultHoldTimeout
+	f.policy = f.pool.NewRequest(f.from.now(), o)
+	f.step(forward.Tick)
+}
+
+func (f *forwarding) step(event forward.Event) {
+	now := f.from.now()
+	e := f.policy.Step(now, event)
+	f.steps++
+	if step := f.steps; e.Wake > 0 {
+		f.from.later(e.Wake-now, func() {
+			if f.steps == step {
+				f.step(forward.Tick)
+			}
+		})
+	}
+	for _, addr := range e.Probe {
+		f.probe(addr)
+	}
 	switch {
-	case len(a.todo) > 0:
-		c := &call{
-			request: a.request, from: a.proc, sessions: a.sessions, home: a.home,
-			answered: a.done, unreached: a.unreached, lost: a.lost,
+	case e.Send.IsValid():
+		f.send(e)
+	case e.Abandon && f.current.sent:
+		f.current.lost(errTimeout)
+	case e.Abandon:
+		f.current.unreached()
+	case e.Fail == forward.Unknown:
+		f.done(nil, f.lastErr)
+	case e.Fail == forward.NoLeader:
+		f.done(nil, state.ErrNoLeader)
+	case e.Fail == forward.Unreachable:
+		f.done(nil, errUnreachable)
+	}
+}
+
+// send starts an attempt. Only its first outcome counts.
+func (f *forwarding) send(e forward.Effects) {
+	c := &call{request: f.request, from: f.from, sessions: f.sessions, home: *f.home}
+	end := func(event forward.Event, err error) bool {
+		if c.ended {
+			return false
 		}
-		c.connect(w.hostAt(a.todo[0].Addr()))
-	case w.now >= a.give:
-		a.done(nil, errUnreachable)
-	default:
-		a.proc.later(forwardPause, a.round)
+		c.ended, f.lastErr = true, err
+		f.step(event)
+		return true
 	}
+	event := forward.Responded
+	c.serve = func(at *process, reply func(any, error)) {
+		if e.MayReject && at.server.Status().Address == "" {
+			if event = forward.RespondedLeaderless; f.leader {
+				event = forward.Rejected
+				reply(nil, state.ErrNoLeader)
+				return
+			}
+		}
+		f.serve(at, reply)
+	}
+	c.answered = func(answer []byte, err error) {
+		if end(event, err) && event != forward.Rejected {
+			f.done(answer, err)
+		}
+	}
+	c.unreached, c.lost = func() { end(forward.NotSent, nil) }, func(err error) { end(forward.Lost, err) }
+	f.current = c
+	c.connect(f.from.host.world.hostAt(e.Send.Addr()))
 }
 
-// unreached turns to the next server: this one is certainly none the wiser.
-func (a *attempt) unreached() {
-	a.list.Demote(a.todo[0])
-	a.todo = a.todo[1:]
-	a.next()
-}
-
-// lost ends an attempt that the server may have heard of.
-func (a *attempt) lost(err error) {
-	a.list.Demote(a.todo[0])
-	a.todo = a.todo[1:]
-	if !a.reads || len(a.todo) == 0 {
-		a.done(nil, err)
-		return
-	}
-	a.next()
+// probe asks a server for its leader.
+func (f *forwarding) probe(addr netip.AddrPort) {
+	var result forward.Probe
+	failed := func() { f.pool.Probed(f.from.now(), addr, forward.Probe{}) }
+	c := &call{from: f.from, sessions: f.sessions, home: *f.home, unreached: failed, lost: func(error) { failed() }}
+	c.answered = func([]byte, error) { f.pool.Probed(f.from.now(), addr, result) }
+	c.request = request{name: "who leads", serve: func(at *process, reply func(any, error)) {
+		st := at.server.Status()
+		leader, _ := netip.ParseAddrPort(st.Address) // invalid if there is none
+		result = forward.Probe{OK: true, Leader: leader, LeaderAge: at.now() - st.LeaderSince}
+		reply(nil, nil)
+	}}
+	c.connect(f.from.host.world.hostAt(addr.Addr()))
 }
 
 // call is a request on its way to one server. One of its functions is called in
@@ -116,6 +157,7 @@ type call struct {
 	answered  func(answer []byte, err error)
 	unreached func()          // the server has certainly not heard of the request
 	lost      func(err error) // it may have
+	ended     bool            // the caller no longer waits, so the request must not be sent
 	sent      bool            // the request is on its way, or was
 }
 
@@ -133,6 +175,7 @@ func (c *call) connect(to *host) {
 	there, back := from.link(to), to.link(from)
 	c.from.later(there.reliableLatency(packetConnect, handshake)+back.reliableLatency(packetConnect, handshake), func() {
 		switch {
+		case c.ended:
 		case there.stops() || back.stops() || there.firewall.drops(portServer):
 			c.from.later(start+dialTimeout-from.world.now, c.unreached)
 		case to.proc == nil || to.proc.server == nil:

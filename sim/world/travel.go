@@ -8,39 +8,27 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/driver/forward"
 	"praetor/internal/state"
-	"praetor/internal/wan"
+	"praetor/raft"
 	"praetor/sim/check"
 	"praetor/sim/history"
 )
-
-// trip is a request on its way from a server to another datacenter. Package wan
-// decides which server is asked, and which one next.
-type trip struct {
-	*wanMember
-	request
-	to     string // the datacenter
-	route  *wan.Route
-	ends   time.Duration // when it must have ended, of the world's time
-	asked  int           // how many servers; an error of an earlier one counts no more
-	failed error         // what came of the last one
-	judge  *check.Trip
-	done   func(answer []byte, err error)
-}
 
 // answerWithin is how long a request to another datacenter may take, besides what a
 // blocking query waits.
 const answerWithin = 30 * time.Second
 
 // send makes a request in another datacenter. done is called once, unless the process
-// ends before. before is how the request came to this datacenter, or nil.
-func (m *wanMember) send(to string, how wan.Request, r request, before *check.Trip, done func(answer []byte, err error)) {
-	route, err := m.directory.Route(to, how)
+// ends before. from is the datacenter that forwarded it here, and before is how it
+// came; both are zero for a request of this datacenter.
+func (m *wanMember) send(to, from string, r request, before *check.Trip, done func(answer []byte, err error)) {
+	pool, err := m.directory.Route(to, from)
 	if err != nil {
 		done(nil, err)
 		return
 	}
-	h, within := m.proc.host, cmp.Or(r.within, answerWithin)+how.Wait
+	h, within := m.proc.host, cmp.Or(r.within, answerWithin)+r.wait
 	judge := h.world.check.Datacenters.Leaves(m.proc, before, within)
 	serve := r.serve
 	r.serve = func(at *process, reply func(any, error)) {
@@ -49,44 +37,15 @@ func (m *wanMember) send(to string, how wan.Request, r request, before *check.Tr
 			serve(at, reply)
 			return
 		}
-		how.From = h.datacenter() // it has come to the wrong one
-		at.wan.send(to, how, r, judge, func(b []byte, err error) { reply(json.RawMessage(b), err) })
+		// It has come to the wrong datacenter.
+		at.wan.send(to, h.datacenter(), r, judge, func(b []byte, err error) { reply(json.RawMessage(b), err) })
 	}
-	t := &trip{wanMember: m, request: r, to: to, route: route, ends: h.world.now + within, judge: judge, done: done}
-	t.next()
-}
-
-// next asks the next server, if there is one and time is left.
-func (t *trip) next() {
-	w := t.proc.host.world
-	addr, patience, ok := t.route.Next(t.ends - w.now)
-	if !ok {
-		t.end(nil, t.failed)
-		return
-	}
-	t.asked++
-	number := t.asked
-	c := &call{request: t.request, from: t.proc, sessions: t.sessions, answered: t.end}
-	fails := func(err error) {
-		if t.asked == number && t.done != nil {
-			t.directory.Failed(t.to, addr)
-			t.route.Failed(c.sent)
-			t.failed = err
-			t.next()
-		}
-	}
-	c.unreached, c.lost = func() { fails(errUnreachable) }, fails
-	t.proc.later(patience, func() { fails(errTimeout) })
-	c.connect(w.hostAt(addr.Addr()))
-}
-
-// end gives the answer or the error to whoever asked, unless it has one.
-func (t *trip) end(answer []byte, err error) {
-	if done := t.done; done != nil {
-		t.done = nil
-		t.judge.Ends()
+	f := &forwarding{request: r, from: m.proc, sessions: m.sessions, pool: pool, home: new(raft.ClusterID)}
+	f.done = func(answer []byte, err error) {
+		judge.Ends()
 		done(answer, err)
 	}
+	f.start(forward.Options{Timeout: within - r.wait})
 }
 
 // travel carries out an operation in another datacenter, by way of a server there.
@@ -113,8 +72,8 @@ func (w *world) travel(op *history.Op, from *host, done func(*history.Op)) {
 			reply(op.Index, nil)
 		})
 	}
-	how := wan.Request{Reads: !writes, Wait: op.Wait}
-	from.proc.wan.send(op.Datacenter, how, request{name: op.Request(), reads: !writes, data: []byte(op.Value), serve: serve}, nil, func(_ []byte, err error) {
+	r := request{name: op.Request(), reads: !writes, leader: writes || op.Mode != state.Stale, wait: op.Wait, data: []byte(op.Value), serve: serve}
+	from.proc.wan.send(op.Datacenter, "", r, nil, func(_ []byte, err error) {
 		if err == nil {
 			done(answered)
 			return
@@ -187,7 +146,7 @@ func (m *wanMember) query(to string, q *catalog.Query, seed uint64, within time.
 		w.check.Discovery.Executed(at.host, v, q, begin, placesOf(is))
 		reply(is, nil)
 	}
-	m.send(to, wan.Request{Reads: true}, request{name: "query " + q.Name, reads: true, data: []byte(q.Name), serve: serve, within: within}, nil, decodeAnswer(done))
+	m.send(to, "", request{name: "query " + q.Name, reads: true, data: []byte(q.Name), serve: serve, within: within}, nil, decodeAnswer(done))
 }
 
 // execute lets a server execute a prepared query.

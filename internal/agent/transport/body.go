@@ -5,13 +5,14 @@ import (
 	"io"
 	"net/http"
 
+	"praetor/internal/agent/transport/mux"
 	"praetor/internal/slowlock"
 )
 
 // bufferBody reads the body of a short request into memory, so that each
 // attempt to send the request can use it.
 func bufferBody(req *http.Request) (*http.Request, error) {
-	if req.ContentLength <= 0 || req.GetBody != nil || !isShort(req) {
+	if req.ContentLength <= 0 || req.GetBody != nil || req.ContentLength > mux.MaxBody {
 		return req, nil
 	}
 	b := make([]byte, req.ContentLength)
@@ -21,6 +22,11 @@ func bufferBody(req *http.Request) (*http.Request, error) {
 	req = req.Clone(req.Context())
 	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }
 	return req, nil
+}
+
+// isStream reports whether a request has a body that can be read only once.
+func isStream(req *http.Request) bool {
+	return req.GetBody == nil && req.Body != nil && req.Body != http.NoBody
 }
 
 // attemptBody returns the body for one attempt to send a request.

@@ -32,7 +32,7 @@ func TestABrokenBodyDoesNotDemoteTheServer(t *testing.T) {
 	}
 	r.update([]swim.Member{member("127.0.0.1")}, "client") // first, and so asked first
 	r.update([]swim.Member{member("127.0.0.1"), member("127.0.0.2")}, "client")
-	_, before := r.Servers()
+	before := r.pool.Addrs()
 
 	for _, length := range []int64{-1, 100, 1 << 20} { // the second is that of a short one
 		req := httptest.NewRequest("PUT", "/v1/kv/a", io.MultiReader(strings.NewReader("half"), iotest.ErrReader(errors.New("cut off"))))
@@ -43,7 +43,7 @@ func TestABrokenBodyDoesNotDemoteTheServer(t *testing.T) {
 			t.Errorf("length %d: %d %s, want 400 and the reason", length, rec.Code, rec.Body)
 		}
 	}
-	if _, after := r.Servers(); len(before) != 2 || after[0] != before[0] {
+	if after := r.pool.Addrs(); len(before) != 2 || after[0] != before[0] {
 		t.Errorf("the servers were %v and are %v", before, after)
 	}
 }

@@ -9,28 +9,30 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
-	"sync"
 	"time"
 
+	"praetor/internal/driver/forward"
+	"praetor/internal/state"
 	"praetor/internal/wan"
+	"praetor/raft"
 	"praetor/swim"
 )
 
 // Datacenters sends a server's requests to other datacenters. A server there answers
 // them as it answers a client agent of its own.
 type Datacenters struct {
-	sender
+	*sender
+	hold    time.Duration // how long a request waits for a server that has a leader
 	own     string
 	traffic traffic
 
-	mu        sync.Mutex
-	directory *wan.Directory
+	directory *wan.Directory // guarded by sender.mu
 }
 
 // NewDatacenters returns the datacenters as a server sees them that knows only its
 // own. id is the server's.
-func NewDatacenters(ctx context.Context, d Dialer, own, id string, log *slog.Logger) *Datacenters {
-	return &Datacenters{sender: newSender(ctx, d, log), own: own, directory: wan.New(own, id)}
+func NewDatacenters(ctx context.Context, d Dialer, own, id string, hold time.Duration, log *slog.Logger) *Datacenters {
+	return &Datacenters{sender: newSender(ctx, d, log), hold: hold, own: own, directory: wan.New(own, id)}
 }
 
 // Update takes the servers from the members of the WAN pool; see
@@ -51,7 +53,7 @@ func (d *Datacenters) Names() []string {
 // Forward returns a handler that forwards users' requests to a datacenter. If none of
 // its servers is known, the error is a [wan.NoPathError].
 func (d *Datacenters) Forward(datacenter string) (http.Handler, error) {
-	if _, err := d.route(datacenter, wan.Request{}); err != nil {
+	if _, err := d.route(datacenter, ""); err != nil {
 		return nil, err
 	}
 	return d.proxy(toDatacenter{d, datacenter}), nil
@@ -78,7 +80,7 @@ const headerFrom = "X-Praetor-Datacenter"
 // If no server answers, the error says which were asked. Nothing is sent twice that
 // may have changed something.
 func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, error) {
-	route, err := d.route(datacenter, wan.Request{From: req.Header.Get(headerFrom), Reads: reads(req), Wait: waitOf(req)})
+	pool, err := d.route(datacenter, req.Header.Get(headerFrom))
 	if err != nil {
 		return nil, err
 	}
@@ -86,79 +88,55 @@ func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, 
 	if err != nil {
 		return nil, err
 	}
-	resp, err := d.follow(route, datacenter, req)
+	resp, err := d.send(pool, datacenter, req)
 	traffic.end(err, req.Context().Err() != nil)
 	return resp, err
 }
 
-// follow asks the servers of a route, until one answers.
-func (d *Datacenters) follow(route *wan.Route, datacenter string, req *http.Request) (*http.Response, error) {
+// send forwards a request to the servers of a datacenter.
+func (d *Datacenters) send(pool *forward.Pool, datacenter string, req *http.Request) (*http.Response, error) {
 	req, err := bufferBody(req)
 	if err != nil {
 		return nil, err
 	}
 	req = req.Clone(req.Context())
 	req.Header.Set(headerFrom, d.own)
-	deadline := time.Now().Add(withinOf(req))
-	failed := &unreachableError{datacenter: datacenter}
-	for {
-		server, patience, ok := route.Next(time.Until(deadline))
-		if !ok {
-			return nil, failed
-		}
-		limited, limit := withLimit(req, patience)
-		resp, err := limit.begun(d.attempt(limited, 0, server))
-		if err == nil || req.Context().Err() != nil || errors.As(err, new(brokenBody)) {
-			return resp, err
-		}
-		reached := !isDialError(err)
-		route.Failed(reached)
-		d.failed(datacenter, server)
-		failed.tried = append(failed.tried, fmt.Sprintf("%v: %v", server, dialCause(err)))
-		failed.unsure = reached && !reads(req)
-		d.log.Debug("forward: server of another datacenter does not answer", "datacenter", datacenter, "server", server, "error", err)
+	resp, err := d.forward(req, pool, new(raft.ClusterID), forward.Options{Hold: d.hold, Timeout: withinOf(req)})
+	failed, ok := err.(*forwardError)
+	if !ok {
+		return resp, err
 	}
+	if failed.Failure == forward.NoLeader {
+		return nil, state.ErrNoLeader
+	}
+	var tried []string
+	for _, a := range failed.tried {
+		tried = append(tried, fmt.Sprintf("%v: %v", a.server, dialCause(a.err)))
+	}
+	if failed.Failure == forward.Unknown && !reads(req) {
+		tried = append(tried, "the change may have been made there")
+	}
+	// Clients recognize this error by its first words.
+	return nil, fmt.Errorf("Remote DC has no server currently reachable: datacenter %q, tried %s", datacenter, strings.Join(tried, "; "))
 }
 
 // Reach asks one server for something small, to find out whether requests reach it.
 func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "/v1/status/leader", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, pathProbe, nil)
 	if err != nil {
 		return err
 	}
-	resp, err := d.attempt(req, 0, server)
+	resp, err := d.attempt(ctx, req, 0, server, false)
 	if err != nil {
 		return dialCause(err)
 	}
 	return resp.Body.Close()
 }
 
-func (d *Datacenters) route(datacenter string, r wan.Request) (*wan.Route, error) {
+func (d *Datacenters) route(datacenter, from string) (*forward.Pool, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.directory.Route(datacenter, r)
-}
-
-func (d *Datacenters) failed(datacenter string, server netip.AddrPort) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.directory.Failed(datacenter, server)
-}
-
-// unreachableError says that no server of a known datacenter has answered.
-type unreachableError struct {
-	datacenter string
-	tried      []string // the address of each server, and what went wrong
-	unsure     bool     // the last one may have carried the request out
-}
-
-// Error begins with the words by which clients recognize this error.
-func (e *unreachableError) Error() string {
-	text := fmt.Sprintf("Remote DC has no server currently reachable: datacenter %q, tried %s", e.datacenter, strings.Join(e.tried, "; "))
-	if e.unsure {
-		text += "; the change may have been made there"
-	}
-	return text
+	return d.directory.Route(datacenter, from)
 }
 
 // dialCause returns why a server was not reached, without its address.

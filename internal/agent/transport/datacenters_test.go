@@ -19,7 +19,7 @@ import (
 // this order.
 func toDC2(t *testing.T, servers ...*answering) *Datacenters {
 	t.Helper()
-	d := NewDatacenters(t.Context(), plain, "dc1", "a server", slog.New(slog.DiscardHandler))
+	d := NewDatacenters(t.Context(), plain, "dc1", "a server", 0, slog.New(slog.DiscardHandler))
 	var members []swim.Member
 	for _, s := range servers { // one by one: the newest is asked last
 		m := s.member(s.Addr().String())

@@ -13,8 +13,9 @@
 //	servers.SetMembers(pool.Members())    // gossip knows the servers
 //	http.Handle("/", servers.Proxy())
 //
-// forward.go tries one server after the other, and sends nothing twice that may
-// have been carried out. ask.go has the requests that an agent makes for
+// forward.go drives package forward, which selects the server and never resends a
+// write that may have been applied. leader.go lets it find the servers that have a
+// leader. ask.go has the requests that an agent makes for
 // itself, for its services and for DNS; answer.go is the server's side of them.
 // Both sides of that are the interface [Cluster].
 //
@@ -25,5 +26,5 @@
 // server of another cluster refuses it.
 //
 // A server sends requests for another datacenter to a server there, over the
-// same port ([Datacenters]). Package wan has the rules for that.
+// same port ([Datacenters]). Package wan knows those servers.
 package transport

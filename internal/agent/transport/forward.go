@@ -1,83 +1,186 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"net/netip"
+	"slices"
 	"time"
 
-	"praetor/internal/state"
+	"praetor/internal/driver/forward"
+	"praetor/raft"
 )
 
-// RoundTrip implements http.RoundTripper. It sends the request to a server. If
-// that fails, it tries the next server, provided that this is safe: the first
-// server was not reached, or the request changes nothing. If no server can be
-// reached, it tries all of them again, for as long as a server would wait for a
-// leader.
-func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) {
-	r.sent.Add(1)
-	defer func() {
-		if err != nil {
-			r.failed.Add(1)
-		}
-	}()
-	req, err = bufferBody(req)
-	if err != nil {
-		return nil, err
-	}
-	deadline := time.Now().Add(r.hold)
-	for {
-		resp, err := r.askAll(req)
-		unreached := isDialError(err) || errors.Is(err, errForming)
-		if err == nil || !unreached || req.Context().Err() != nil {
-			return resp, err
-		}
-		if time.Now().After(deadline) {
-			if errors.Is(err, errForming) {
-				return nil, err
-			}
-			return nil, fmt.Errorf("%w: no server can be reached: %w", state.ErrNoLeader, err)
-		}
-		select {
-		case <-time.After(roundPause):
-		case <-req.Context().Done():
-			return nil, err
-		}
-	}
+// forwarding drives one forward.Request.
+type forwarding struct {
+	*sender
+	pool *forward.Pool
+
+	// Guarded by sender.mu.
+	home     *raft.ClusterID // that the servers must belong to, which may change while a request is held; 0 means any
+	request  forward.Request
+	attempts int // counts those that have ended, so that a late timer does nothing
 }
 
-// Requests returns how many requests were sent to servers, and how many of them
-// got no answer.
-func (r *Servers) Requests() (sent, failed uint64) { return r.sent.Load(), r.failed.Load() }
+// forwardError is the error of a request that the forwarding policy has failed.
+type forwardError struct {
+	forward.Failure
+	tried []attemptError // the last error of each server, the newest last
+}
 
-// roundPause is how long RoundTrip waits before it tries all servers again.
-const roundPause = 200 * time.Millisecond
+type attemptError struct {
+	server netip.AddrPort
+	err    error
+}
 
-// askAll asks each server once, until one answers.
-func (r *Servers) askAll(req *http.Request) (*http.Response, error) {
-	home, servers := r.Servers()
-	if len(servers) == 0 {
-		return nil, r.noServerError()
+// Error implements error.
+func (e *forwardError) Error() string {
+	if len(e.tried) == 0 {
+		return "no server is known"
 	}
-	var err error
-	for _, addr := range servers {
-		resp, e := r.attempt(req, home, addr)
-		if e == nil {
+	last := e.tried[len(e.tried)-1]
+	return fmt.Sprintf("ask server %v: %v", last.server, last.err)
+}
+
+// Unwrap returns the errors of the attempts.
+func (e *forwardError) Unwrap() (errs []error) {
+	for _, a := range e.tried {
+		errs = append(errs, a.err)
+	}
+	return errs
+}
+
+// forward sends a request to the servers of a pool until one responds, as package
+// forward decides. req must have passed through bufferBody.
+func (s *sender) forward(req *http.Request, pool *forward.Pool, home *raft.ClusterID, o forward.Options) (*http.Response, error) {
+	o.Read, o.Stream, o.Wait = reads(req), isStream(req), waitOf(req)
+	start := s.now()
+	f := &forwarding{sender: s, pool: pool, home: home, request: pool.NewRequest(start, o)}
+	var tried []attemptError
+	e := f.step(forward.Tick)
+	for e.Fail == 0 {
+		if !e.Send.IsValid() {
+			select {
+			case <-time.After(e.Wake - s.now()):
+				e = f.step(forward.Tick)
+				continue
+			case <-req.Context().Done():
+				return nil, errors.Join(req.Context().Err(), &forwardError{tried: tried})
+			}
+		}
+		attempt := req
+		if o.Wait > 0 && tried != nil {
+			attempt = withWaitReduced(req, s.now()-start)
+		}
+		server := e.Send
+		resp, err := f.try(attempt, e)
+		if errors.As(err, new(brokenBody)) {
+			return nil, err
+		}
+		event := eventOf(req, resp, err)
+		if e = f.step(event); err == nil {
 			return resp, nil
 		}
-		err = fmt.Errorf("ask server %v: %w", addr, e)
-		if req.Context().Err() != nil || errors.As(e, new(brokenBody)) {
-			return nil, err
+		tried = append(slices.DeleteFunc(tried, func(a attemptError) bool { return a.server == server }), attemptError{server, err})
+		if event == forward.Canceled {
+			return nil, fmt.Errorf("ask server %v: %w", server, err)
 		}
-		r.demote(addr)
-		if !isDialError(e) && !reads(req) {
-			return nil, err
-		}
-		r.log.Debug("forward: server does not answer, asking the next", "server", addr, "error", e)
+		s.log.Debug("forward: attempt failed", "server", server, "error", err)
 	}
+	return nil, &forwardError{e.Fail, tried}
+}
+
+// eventOf classifies the result of an attempt.
+func eventOf(req *http.Request, resp *http.Response, err error) forward.Event {
+	switch {
+	case err == nil && resp.Header[headerLeaderless] != nil:
+		delete(resp.Header, headerLeaderless)
+		return forward.RespondedLeaderless
+	case err == nil:
+		return forward.Responded
+	case req.Context().Err() != nil:
+		return forward.Canceled
+	case err == errRejected:
+		return forward.Rejected
+	case isDialError(err):
+		return forward.NotSent
+	}
+	return forward.Lost
+}
+
+func (f *forwarding) step(event forward.Event) forward.Effects {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.stepLocked(event)
+}
+
+func (f *forwarding) stepLocked(event forward.Event) forward.Effects {
+	e := f.request.Step(f.now(), event)
+	for _, server := range e.Probe {
+		home := *f.home
+		go func() {
+			result := f.probe(home, server)
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.pool.Probed(f.now(), server, result)
+		}()
+	}
+	return e
+}
+
+// try makes one attempt. A timer ticks the request until the response begins.
+func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, error) {
+	ctx, cancel := context.WithCancel(req.Context())
+	var timer *time.Timer
+	var abandoned error
+	f.mu.Lock()
+	number, start, home := f.attempts, f.now(), *f.home
+	timer = time.AfterFunc(e.Wake-start, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if f.attempts != number {
+			return
+		}
+		if e := f.stepLocked(forward.Tick); e.Abandon {
+			abandoned = fmt.Errorf("no answer within %v", (f.now() - start).Round(time.Millisecond))
+			cancel()
+		} else {
+			timer.Reset(e.Wake - f.now())
+		}
+	})
+	f.mu.Unlock()
+	resp, err := f.attempt(ctx, req, home, e.Send, e.MayReject)
+	f.mu.Lock()
+	f.attempts++
+	timer.Stop()
+	f.mu.Unlock()
+	switch {
+	case err == nil && abandoned == nil:
+		resp.Body = &cancelingBody{resp.Body, cancel}
+		return resp, nil
+	case err == nil:
+		resp.Body.Close()
+		err = abandoned
+	case abandoned != nil && isDialError(err):
+		err = dialError(abandoned)
+	case abandoned != nil && err != errRejected:
+		err = abandoned
+	}
+	cancel()
 	return nil, err
 }
 
-// Proxy returns a handler that forwards users' requests to a server. It passes
-// on each answer while it arrives.
-func (r *Servers) Proxy() http.Handler { return r.proxy(r) }
+// cancelingBody cancels the context of an attempt when its response is closed.
+type cancelingBody struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+// Close implements io.Closer.
+func (b *cancelingBody) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"strconv"
@@ -73,6 +72,14 @@ func (r *Servers) Remember(path string) (err error) {
 // with status 421 and the name of its own cluster.
 const headerCluster = "X-Praetor-Cluster"
 
+// setCluster sets headerCluster. It removes a value that the previous hop has set.
+func setCluster(h http.Header, home raft.ClusterID) {
+	delete(h, headerCluster)
+	if home != 0 {
+		h[headerCluster] = []string{strconv.FormatUint(uint64(home), 16)}
+	}
+}
+
 // errOtherCluster is the error of an attempt that such a server has refused.
 var errOtherCluster = errors.New("the server is of another cluster than this agent")
 
@@ -80,10 +87,10 @@ var errOtherCluster = errors.New("the server is of another cluster than this age
 // cluster has refused. It is a dial error, so that the request is sent to the
 // next server, unless the request's body has been used up.
 func misdirectedError(req *http.Request) error {
-	if req.Body != nil && req.Body != http.NoBody && req.GetBody == nil {
+	if isStream(req) {
 		return errOtherCluster
 	}
-	return &net.OpError{Op: "dial", Net: "tcp", Err: errOtherCluster}
+	return dialError(errOtherCluster)
 }
 
 // OnlyOwn returns a handler that passes on the requests of agents that this

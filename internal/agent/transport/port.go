@@ -85,8 +85,7 @@ func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Con
 func (p *Port) Run(ctx context.Context) {
 	go p.requests.Serve(p.forwarded)
 	go p.enforce(ctx)
-	stop := context.AfterFunc(ctx, p.close)
-	defer stop()
+	context.AfterFunc(ctx, p.close) // also if the listener fails first
 	for {
 		c := limit.Accept(ctx, p.listener, p.log.With("port", "server"))
 		if c == nil {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
 	"time"
 
 	"praetor/internal/agent/transport/mux"
@@ -49,11 +51,23 @@ func newProtocols(ctx context.Context, d Dialer) *protocols {
 // RoundTrip implements http.RoundTripper.
 func (p *protocols) RoundTrip(req *http.Request) (*http.Response, error) {
 	if !isShort(req) {
-		return p.http2.RoundTrip(req)
+		return p.overHTTP2(req)
 	}
 	resp, err := p.frames.RoundTrip(req)
 	if errors.Is(err, mux.ErrTooLong) && reads(req) {
 		return p.http2.RoundTrip(req)
+	}
+	return resp, err
+}
+
+// overHTTP2 sends a request over HTTP/2. If the request is canceled before it has a
+// connection, the error is a dial error.
+func (p *protocols) overHTTP2(req *http.Request) (*http.Response, error) {
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	resp, err := p.http2.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
+	if errors.Is(err, context.Canceled) && !connected.Load() {
+		err = dialError(err)
 	}
 	return resp, err
 }

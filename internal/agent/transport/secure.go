@@ -36,7 +36,7 @@ func (d Dialer) forProtocol(protocol byte) func(context.Context, string) (net.Co
 		c, err := d.Greet(raw, to, protocol)
 		if err != nil {
 			raw.Close()
-			return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
+			return nil, dialError(err)
 		}
 		return c, nil
 	}

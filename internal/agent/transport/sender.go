@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/netip"
-	"strconv"
 	"sync"
+	"time"
 
 	"praetor/internal/state"
 	"praetor/raft"
@@ -21,23 +21,33 @@ type sender struct {
 	ctx       context.Context // ends when the agent stops
 	transport http.RoundTripper
 	log       *slog.Logger
+	epoch     time.Time
+
+	mu sync.Mutex // guards the lists of servers and the requests to them
 }
 
-func newSender(ctx context.Context, d Dialer, log *slog.Logger) sender {
-	return sender{ctx, newProtocols(ctx, d), log}
+func newSender(ctx context.Context, d Dialer, log *slog.Logger) *sender {
+	return &sender{ctx: ctx, transport: newProtocols(ctx, d), log: log, epoch: time.Now()}
 }
 
-// attempt sends a request to one server. home is the cluster that the server must
-// belong to; 0 means any.
-func (s *sender) attempt(req *http.Request, home raft.ClusterID, server netip.AddrPort) (*http.Response, error) {
-	attempt := req.Clone(req.Context())
+func (s *sender) now() time.Duration { return time.Since(s.epoch) }
+
+// attempt sends a request to one server, until ctx ends. home is the cluster that the
+// server must belong to; 0 means any. For mayReject, see forward.Effects.
+func (s *sender) attempt(ctx context.Context, req *http.Request, home raft.ClusterID, server netip.AddrPort, mayReject bool) (*http.Response, error) {
+	attempt := req.Clone(ctx)
 	attempt.URL.Scheme, attempt.URL.Host = "http", server.String()
 	attempt.Body = attemptBody(req)
-	attempt.Header.Del(headerCluster) // an agent of another datacenter may have set it
-	if home != 0 {
-		attempt.Header.Set(headerCluster, strconv.FormatUint(uint64(home), 16))
+	setCluster(attempt.Header, home)
+	delete(attempt.Header, headerNoHold) // the previous hop may have set it
+	if mayReject {
+		attempt.Header[headerNoHold] = []string{"1"}
 	}
 	resp, err := s.transport.RoundTrip(attempt)
+	if err == nil && mayReject && isRejection(resp) {
+		resp.Body.Close()
+		return nil, errRejected
+	}
 	if err == nil && resp.StatusCode == http.StatusMisdirectedRequest && resp.Header.Get(headerCluster) != "" {
 		resp.Body.Close()
 		err = misdirectedError(req)
@@ -47,6 +57,9 @@ func (s *sender) attempt(req *http.Request, home raft.ClusterID, server netip.Ad
 	}
 	return resp, nil
 }
+
+// dialError marks err as the error of a request that was certainly not sent.
+func dialError(err error) error { return &net.OpError{Op: "dial", Net: "tcp", Err: err} }
 
 // isDialError reports whether a request has certainly not reached the server.
 func isDialError(err error) bool {

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"praetor/dns"
 	"praetor/internal/agent/services/local"
+	"praetor/internal/driver/forward"
 	"praetor/internal/roster"
 	"praetor/internal/state"
 	"praetor/raft"
@@ -46,17 +47,18 @@ var (
 // Servers is the cluster as a client sees it. It sends requests to one server,
 // and to the next if that one fails.
 type Servers struct {
-	sender
+	*sender
 	datacenter string
-	hold       time.Duration // how long a request waits while no server can be reached
+	hold       time.Duration // how long a request waits for a server that has a leader
 
 	file    string             // keeps the agent's cluster; "" means no file
 	changed chan []swim.Member // the newest members, until Run takes them
 
 	sent, failed atomic.Uint64 // requests
 
-	mu    sync.Mutex
+	// Guarded by sender.mu.
 	list  roster.ServerList
+	pool  forward.Pool
 	known chan struct{} // closed when the first server is known
 }
 
@@ -79,32 +81,57 @@ func (r *Servers) Await(ctx context.Context) {
 	}
 }
 
-// Servers returns the servers to ask, and the cluster that they must belong to.
+// Servers returns the live servers, and the cluster that they must belong to.
 func (r *Servers) Servers() (home raft.ClusterID, addrs []netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.list.Home.Cluster, r.list.Addrs()
 }
 
-// noServerError returns an error that says why there is no server to ask.
-func (r *Servers) noServerError() error {
+// RoundTrip implements http.RoundTripper. It sends the request to a server, and to
+// others if that is necessary and safe.
+func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) {
+	r.sent.Add(1)
+	defer func() {
+		if err != nil {
+			r.failed.Add(1)
+		}
+	}()
+	if req, err = bufferBody(req); err != nil {
+		return nil, err
+	}
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	if text := r.list.Strangers(); text != "" {
-		return fmt.Errorf("No known Consul servers: %s", text)
+	list := r.list
+	r.mu.Unlock()
+	// With only strangers alive, the servers that gossip believes failed get one try.
+	lost := len(list.Addrs()) == 0 && list.Strangers() != ""
+	redial := !lost && (len(list.Servers()) > 0 || list.Forming())
+	resp, err = r.forward(req, &r.pool, &r.list.Home.Cluster, forward.Options{Hold: r.hold, Redial: redial})
+	failed, ok := err.(*forwardError)
+	switch {
+	case !ok, failed.Failure == forward.Unknown && reads(req):
+		return resp, err
+	case failed.Failure == forward.Unknown:
+		return nil, fmt.Errorf("%w; the write may or may not take effect", err)
+	case failed.Failure == forward.NoLeader:
+		return nil, state.ErrNoLeader
+	case lost:
+		return nil, fmt.Errorf("No known Consul servers: %s", list.Strangers())
+	case list.Forming():
+		return nil, errForming
+	case len(failed.tried) == 0:
+		return nil, errNoServers
 	}
-	if r.list.Forming() {
-		return errForming
-	}
-	return errNoServers
+	return nil, fmt.Errorf("%w: no server can be reached: %w", state.ErrNoLeader, err)
 }
 
-// demote moves a server that did not answer to the end of the list.
-func (r *Servers) demote(addr netip.AddrPort) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.list.Demote(addr)
-}
+// Proxy returns a handler that forwards users' requests to a server. It passes
+// on each answer while it arrives.
+func (r *Servers) Proxy() http.Handler { return r.proxy(r) }
+
+// Requests returns how many requests were sent to servers, and how many of them
+// got no answer.
+func (r *Servers) Requests() (sent, failed uint64) { return r.sent.Load(), r.failed.Load() }
 
 // SetMembers passes the newest members to Run. It does not wait.
 func (r *Servers) SetMembers(ms []swim.Member) {
@@ -151,8 +178,8 @@ func (r *Servers) update(ms []swim.Member, id string) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.list.Home = next.Home
-	r.list.Update(ms, r.datacenter, id) // a server may have been demoted meanwhile
+	r.list = next
+	r.pool.Update(next.Servers())
 	if len(r.list.Addrs()) > 0 {
 		select {
 		case <-r.known:

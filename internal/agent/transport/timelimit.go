@@ -1,10 +1,9 @@
 package transport
 
 import (
-	"context"
-	"fmt"
-	"io"
+	"cmp"
 	"net/http"
+	"net/url"
 	"time"
 )
 
@@ -18,15 +17,16 @@ const (
 	defaultWait   = 5 * time.Minute
 )
 
-// withinOf returns how long a request may take until its answer begins.
+// withinOf returns how long a request may take until its answer begins, apart from
+// the wait of a blocking query.
 func withinOf(req *http.Request) time.Duration {
 	switch {
 	case req.URL.Path == "/v1/snapshot" && !reads(req):
 		return archiveWithin
-	case req.GetBody == nil && req.Body != nil && req.Body != http.NoBody:
+	case isStream(req):
 		return 2 * answerWithin // the client may still be sending
 	}
-	return answerWithin + waitOf(req)
+	return answerWithin
 }
 
 // waitOf returns how long a blocking query may wait. For other requests, it is 0.
@@ -34,54 +34,27 @@ func waitOf(req *http.Request) time.Duration {
 	if !waits(req) {
 		return 0
 	}
+	wait := requestedWait(req)
+	return wait + wait/16 // servers add up to a sixteenth
+}
+
+func requestedWait(req *http.Request) time.Duration {
 	wait, err := time.ParseDuration(req.URL.Query().Get("wait"))
 	if err != nil || wait <= 0 {
 		wait = defaultWait
 	}
-	wait = min(wait, longestWait)
-	return wait + wait/16 // servers add up to a sixteenth
+	return min(wait, longestWait)
 }
 
-// timeLimit ends a request whose answer does not begin in time.
-type timeLimit struct {
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	timer  *time.Timer
-}
-
-// withLimit returns the request with a time limit. The caller must call begun.
-func withLimit(req *http.Request, within time.Duration) (*http.Request, timeLimit) {
-	ctx, cancel := context.WithCancelCause(req.Context())
-	late := fmt.Errorf("no answer within %v", within.Round(time.Millisecond))
-	return req.WithContext(ctx), timeLimit{ctx, cancel, time.AfterFunc(within, func() { cancel(late) })}
-}
-
-// begun takes the outcome of the request. From now on, an answer may take any time.
-func (l timeLimit) begun(resp *http.Response, err error) (*http.Response, error) {
-	inTime := l.timer.Stop()
-	if err == nil && inTime {
-		resp.Body = &endingBody{resp.Body, l.cancel}
-		return resp, nil
+// withWaitReduced returns a blocking query without the time that it has already waited
+// on other servers, so that it still ends when its client expects.
+func withWaitReduced(req *http.Request, waited time.Duration) *http.Request {
+	query, err := url.ParseQuery(req.URL.RawQuery)
+	if _, invalid := time.ParseDuration(cmp.Or(query.Get("wait"), "0")); err != nil || invalid != nil {
+		return req // the server reports the error
 	}
-	if err == nil {
-		resp.Body.Close()
-	}
-	if !inTime {
-		<-l.ctx.Done() // the timer is about to end it
-		err = context.Cause(l.ctx)
-	}
-	l.cancel(nil)
-	return nil, err
-}
-
-// endingBody ends the request's context when the answer's body is closed.
-type endingBody struct {
-	io.ReadCloser
-	cancel context.CancelCauseFunc
-}
-
-// Close implements io.Closer.
-func (b *endingBody) Close() error {
-	defer b.cancel(nil)
-	return b.ReadCloser.Close()
+	query.Set("wait", max(requestedWait(req)-waited, time.Millisecond).String())
+	req = req.Clone(req.Context())
+	req.URL.RawQuery = query.Encode()
+	return req
 }

@@ -29,7 +29,9 @@ func silent(t *testing.T) (d *Datacenters, asked *atomic.Int32) {
 	asked = new(atomic.Int32)
 	d = toDC2(t)
 	d.transport = tripper(func(req *http.Request) (*http.Response, error) {
-		asked.Add(1)
+		if req.URL.Path != pathProbe {
+			asked.Add(1)
+		}
 		<-req.Context().Done()
 		return nil, req.Context().Err()
 	})
@@ -37,12 +39,31 @@ func silent(t *testing.T) (d *Datacenters, asked *atomic.Int32) {
 	return d, asked
 }
 
+func order(d *Datacenters) []netip.AddrPort {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	pool, _ := d.directory.Route("dc2", "")
+	return pool.Addrs()
+}
+
+func TestAMovedBlockingQueryKeepsItsDeadline(t *testing.T) {
+	for query, want := range map[string]string{
+		"index=7&wait=10s": "index=7&wait=7s", "index=7": "index=7&wait=4m57s", "index=7&wait=1s": "index=7&wait=1ms",
+		"index=7&wait=soon": "index=7&wait=soon", "index=7&x=%": "index=7&x=%",
+	} {
+		req, _ := http.NewRequest("GET", "/v1/kv/a?"+query, nil)
+		if got := withWaitReduced(req, 3*time.Second).URL.RawQuery; got != want {
+			t.Errorf("%s became %s, want %s", query, got, want)
+		}
+	}
+}
+
 func silentServer(addr string) swim.Member {
 	at := netip.MustParseAddrPort(addr)
 	return swim.Member{Name: addr, Addr: at, State: swim.Alive, Tags: roster.ServerTags("dc2", "1", int(at.Port()))}
 }
 
-// One deadline holds for the whole way, however many servers are asked. A blocking
+// No server responds, so the request stays with the first until its timeout. A blocking
 // query may wait for as long as it says on top of that.
 func TestNoRequestToAnotherDatacenterHangs(t *testing.T) {
 	for _, test := range []struct {
@@ -51,11 +72,11 @@ func TestNoRequestToAnotherDatacenterHangs(t *testing.T) {
 		asked       int32
 		within      time.Duration
 	}{
-		{"GET", "/v1/kv/a", nil, 2, answerWithin},
+		{"GET", "/v1/kv/a", nil, 1, answerWithin},
 		{"PUT", "/v1/kv/a", strings.NewReader("x"), 1, answerWithin},
-		{"GET", "/v1/kv/a?index=7&wait=16s", nil, 2, answerWithin + 17*time.Second},
-		{"GET", "/v1/kv/a?index=7&wait=99h", nil, 2, answerWithin + longestWait + longestWait/16},
-		{"GET", "/v1/kv/a?index=7", nil, 2, answerWithin + defaultWait + defaultWait/16},
+		{"GET", "/v1/kv/a?index=7&wait=16s", nil, 1, answerWithin + 17*time.Second},
+		{"GET", "/v1/kv/a?index=7&wait=99h", nil, 1, answerWithin + longestWait + longestWait/16},
+		{"GET", "/v1/kv/a?index=7", nil, 1, answerWithin + defaultWait + defaultWait/16},
 		{"PUT", "/v1/kv/a", io.MultiReader(strings.NewReader("x")), 1, 2 * answerWithin},
 		{"PUT", "/v1/snapshot", io.MultiReader(strings.NewReader("x")), 1, archiveWithin},
 	} {
@@ -74,20 +95,20 @@ func TestNoRequestToAnotherDatacenterHangs(t *testing.T) {
 	}
 }
 
-// When the client has gone, the request ends over there too. That is not the server's
-// fault, so it stays the one to ask.
+// When the client has gone, the request ends over there too. The server has not
+// responded to a probe either, so the next request goes to another.
 func TestACancellationTravels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, asked := silent(t)
-		before, _ := d.directory.Servers("dc2")
+		before := order(d)
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(time.Second, cancel)
 		req, _ := http.NewRequestWithContext(ctx, "GET", "/v1/kv/a", nil)
 		if _, err := d.Do("dc2", req); !errors.Is(err, context.Canceled) || asked.Load() != 1 {
 			t.Errorf("%v, with %d servers asked", err, asked.Load())
 		}
-		if after, _ := d.directory.Servers("dc2"); after[0] != before[0] {
-			t.Errorf("%v is asked next, not %v", after[0], before[0])
+		if after := order(d); after[0] != before[1] {
+			t.Errorf("%v is asked next, not %v", after[0], before[1])
 		}
 		if errs := d.Traffic()[0].Errors.Load(); errs != 0 {
 			t.Errorf("%d errors are counted", errs)

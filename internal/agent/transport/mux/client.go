@@ -92,7 +92,7 @@ func (c *Client) link(ctx context.Context, addr string) (l *link, isNew bool, er
 		}
 		return nil, isNew, l.err
 	case <-ctx.Done():
-		return nil, isNew, ctx.Err()
+		return nil, isNew, &net.OpError{Op: "dial", Net: "tcp", Err: ctx.Err()}
 	}
 }
 

@@ -1,0 +1,367 @@
+package agent
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	miekg "github.com/miekg/dns"
+
+	"praetor/internal/agent/config"
+	"praetor/internal/agent/pki"
+	"praetor/internal/entropy"
+	"praetor/internal/network/memnet"
+)
+
+// failoverBound is the time from a fault to the first request that succeeds.
+const failoverBound = 2 * time.Second
+
+// memCluster is whole agents on an in-memory network, in virtual time. Agent n has
+// the address 127.0.0.n. Agents 1 to 3 are the servers of dc1.
+type memCluster struct {
+	t      *testing.T
+	seed   int
+	net    *memnet.Net
+	user   *memnet.Host
+	flags  []string
+	hosts  map[int]*memnet.Host
+	agents map[int]*Agent
+}
+
+const (
+	memClient = 4 // a client agent of dc1
+	memRemote = 5 // the only server of dc2
+)
+
+func memAddr(n int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, byte(n)}) }
+
+// inMemCluster runs f once for each of a few seeds. Even seeds use TLS.
+func inMemCluster(t *testing.T, name string, f func(c *memCluster)) {
+	for seed := 1; seed <= 2; seed++ {
+		t.Run(fmt.Sprintf("%s/seed %d", name, seed), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := &memCluster{t: t, seed: seed, net: memnet.New(uint64(seed)), hosts: map[int]*memnet.Host{}, agents: map[int]*Agent{}}
+				c.user = c.net.Boot(memAddr(100))
+				defer c.stop()
+				if seed%2 == 0 {
+					c.useTLS()
+				}
+				for n := 1; n <= 3; n++ {
+					c.start(n, "-server", "-bootstrap-expect=3", "-retry-join=127.0.0.1")
+				}
+				c.until(1, "PUT", "/v1/kv/a", "0")
+				time.Sleep(20 * time.Second) // the first election is no longer recent
+				f(c)
+			})
+		})
+	}
+}
+
+func (c *memCluster) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *memCluster) useTLS() {
+	ca, err := pki.NewCA(pki.Request{Name: "ca", Lifetime: time.Hour})
+	c.must(err)
+	own, err := pki.Issue(ca, pki.Request{Name: "server.dc1.consul", DNS: []string{"server.dc2.consul"}, Lifetime: time.Hour})
+	c.must(err)
+	dir := c.t.TempDir()
+	for name, pair := range map[string]*tls.Certificate{"ca": ca, "own": own} {
+		cert, key, err := pki.Encode(pair)
+		c.must(err)
+		c.must(os.WriteFile(filepath.Join(dir, name+".pem"), cert, 0o600))
+		c.must(os.WriteFile(filepath.Join(dir, name+".key"), key, 0o600))
+	}
+	c.flags = []string{"-hcl", fmt.Sprintf("tls { internal_rpc { ca_file = %q, cert_file = %q, key_file = %q, verify_incoming = true, verify_outgoing = true } }",
+		filepath.Join(dir, "ca.pem"), filepath.Join(dir, "own.pem"), filepath.Join(dir, "own.key"))}
+}
+
+func (c *memCluster) start(n int, flags ...string) {
+	ip := memAddr(n).String()
+	flags = append(flags, fmt.Sprint("-node=n", n), "-bind="+ip, "-client="+ip, "-retry-interval=1s", "-data-dir="+c.t.TempDir())
+	cfg, _, err := config.Load(append(flags, c.flags...), config.OS())
+	c.must(err)
+	cfg.Storage.Memory = true
+	c.hosts[n] = c.net.Boot(memAddr(n))
+	a, err := Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler), Network: c.hosts[n], Rand: entropy.Seeded(fmt.Sprint(c.seed, ip))})
+	c.must(err)
+	c.agents[n] = a
+	time.Sleep(13 * time.Millisecond)
+}
+
+func (c *memCluster) stop() {
+	for n, a := range c.agents {
+		c.hosts[n].Kill()
+		a.Abort()
+	}
+	c.user.Kill()
+	time.Sleep(time.Minute) // lets dials and retransmissions time out
+}
+
+// startVia starts the client agent or the server of dc2, and makes it forward to one
+// server of dc1: at first, it can reach no other.
+func (c *memCluster) startVia(n, server int) {
+	for other := 1; other <= 3; other++ {
+		if other != server {
+			defer c.net.Add(memnet.Rule{From: memAddr(n), To: memAddr(other), Port: 8300, Loss: 1})()
+		}
+	}
+	if n == memClient {
+		c.start(n, "-retry-join=127.0.0.1")
+	} else {
+		c.start(n, "-server", "-bootstrap", "-datacenter=dc2", "-retry-join-wan=127.0.0.1")
+	}
+	time.Sleep(10 * time.Second)
+	c.until(n, "PUT", "/v1/kv/a?dc=dc1", "0")
+	c.until(n, "PUT", "/v1/txn?dc=dc1", memTxn)
+	time.Sleep(3 * time.Second)
+}
+
+const memTxn = `[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
+
+// roles returns the leader and a follower.
+func (c *memCluster) roles() (leader, follower int) {
+	for n := 1; n <= 3; n++ {
+		if c.agents[n].driver.server.Status().Leading {
+			return n, n%3 + 1
+		}
+	}
+	c.t.Fatal("no leader")
+	return 0, 0
+}
+
+// drop drops the packets from one agent to others.
+func (c *memCluster) drop(from int, to ...int) {
+	for _, n := range to {
+		c.net.Add(memnet.Rule{From: memAddr(from), To: memAddr(n), Loss: 1})
+	}
+}
+
+// partition drops the packets between one agent and others.
+func (c *memCluster) partition(n int, others ...int) {
+	for _, other := range others {
+		c.drop(n, other)
+		c.drop(other, n)
+	}
+}
+
+// do makes one request. The method "DNS" looks up a name.
+func (c *memCluster) do(n int, method, target, body string) error {
+	if method == "DNS" {
+		conn, err := c.user.DialContext(context.Background(), "tcp", memAddr(n).String()+":8600")
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		m, _, err := (&miekg.Client{Timeout: 5 * time.Second}).ExchangeWithConn(new(miekg.Msg).SetQuestion(target, miekg.TypeA), &miekg.Conn{Conn: conn})
+		if err == nil && len(m.Answer) == 0 {
+			err = fmt.Errorf("no records: %s", miekg.RcodeToString[m.Rcode])
+		}
+		return err
+	}
+	req, _ := http.NewRequest(method, "http://"+memAddr(n).String()+":8500"+target, strings.NewReader(body))
+	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: c.user.DialContext, DisableKeepAlives: true}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", resp.Status, text)
+	}
+	return err
+}
+
+// until repeats a request until it succeeds. It returns how long that took.
+func (c *memCluster) until(n int, method, target, body string) (took time.Duration, errs []error) {
+	for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(10 * time.Millisecond) {
+		err := c.do(n, method, target, body)
+		if err == nil {
+			return time.Since(start), errs
+		}
+		errs = append(errs, err)
+	}
+	c.t.Fatalf("%s %s fails for a minute: %v", method, target, errs[len(errs)-1])
+	return 0, nil
+}
+
+// within checks that a request succeeds in time, after at most maxErrors errors.
+func (c *memCluster) within(bound time.Duration, maxErrors, n int, method, target, body string) {
+	c.t.Helper()
+	took, errs := c.until(n, method, target, body)
+	c.t.Logf("took %v", took.Round(time.Millisecond))
+	if took >= bound || len(errs) > maxErrors {
+		c.t.Errorf("%s %s succeeded after %v, want less than %v; errors: %v", method, target, took, bound, errs)
+	}
+}
+
+var leaderFaults = map[string]func(c *memCluster, leader int){
+	"isolated":         func(c *memCluster, l int) { c.partition(l, 1, 2, 3, memClient, memRemote) },
+	"cut from servers": func(c *memCluster, l int) { c.partition(l, 1, 2, 3) },
+	"cannot send":      func(c *memCluster, l int) { c.drop(l, 1, 2, 3, memClient, memRemote) },
+	"cannot receive": func(c *memCluster, l int) {
+		for n := 1; n <= memRemote; n++ {
+			c.drop(n, l)
+		}
+	},
+	"power failure": func(c *memCluster, l int) { c.hosts[l].PowerOff() },
+}
+
+func TestFailoverAfterLeaderFault(t *testing.T) {
+	requests := []struct {
+		name, method, target, body string
+		maxErrors                  int
+	}{
+		{"write", "PUT", "/v1/kv/a?dc=dc1", "1", 2},
+		{"txn", "PUT", "/v1/txn?dc=dc1", memTxn, 2},
+		{"read", "GET", "/v1/kv/a?consistent&dc=dc1", "", 0},
+		{"dns", "DNS", "n1.node.dc1.consul.", "", 0},
+	}
+	for name, fault := range leaderFaults {
+		for _, path := range []string{"client-leader", "client-follower", "follower", "dc2-leader"} {
+			for _, r := range requests {
+				inMemCluster(t, name+"/"+path+"/"+r.name, func(c *memCluster) {
+					leader, via := c.roles()
+					switch follower := via; path {
+					case "client-leader":
+						via = memClient
+						c.startVia(via, leader)
+					case "client-follower":
+						via = memClient
+						c.startVia(via, follower)
+					case "dc2-leader":
+						via = memRemote
+						c.startVia(via, leader)
+					}
+					fault(c, leader)
+					c.within(failoverBound, r.maxErrors, via, r.method, r.target, r.body)
+				})
+			}
+		}
+	}
+}
+
+func TestFailoverMovesBlockingQuery(t *testing.T) {
+	for name, fault := range leaderFaults {
+		inMemCluster(t, name, func(c *memCluster) {
+			leader, follower := c.roles()
+			c.startVia(memClient, leader)
+			index := c.agents[leader].driver.View().Index
+			time.AfterFunc(5*time.Second, func() {
+				fault(c, leader)
+				time.Sleep(time.Second)
+				_ = c.do(follower, "PUT", "/v1/kv/a", "changed") // if this fails, the query times out
+			})
+			c.within((5+4)*time.Second, 0, memClient, "GET", fmt.Sprintf("/v1/kv/a?index=%d&wait=30s", index), "")
+		})
+	}
+}
+
+// A server that has lost its leader does nothing with a write, so another one gets it.
+func TestFailoverSkipsServerWithoutLeader(t *testing.T) {
+	for name, via := range map[string]int{"client": memClient, "dc2": memRemote} {
+		for target, body := range map[string]string{"kv/a": "1", "txn": memTxn} {
+			inMemCluster(t, name+"/"+target, func(c *memCluster) {
+				_, follower := c.roles()
+				c.startVia(via, follower)
+				c.partition(follower, 1, 2, 3)
+				time.Sleep(time.Second)
+				c.within(time.Second, 0, via, "PUT", "/v1/"+target+"?dc=dc1", body)
+			})
+		}
+	}
+}
+
+// A prepared query gives up on another datacenter before a dial times out.
+func TestFailoverQuerySkipsFirewalledServer(t *testing.T) {
+	inMemCluster(t, "dc2", func(c *memCluster) {
+		_, follower := c.roles()
+		c.startVia(memRemote, follower)
+		c.until(1, "PUT", "/v1/catalog/register", `{"Node":"db1","Address":"10.2.0.5","Service":{"Service":"db"}}`)
+		c.until(memRemote, "POST", "/v1/query", `{"Name":"db","Service":{"Service":"db","Failover":{"Datacenters":["dc1"]}}}`)
+		c.net.Add(memnet.Rule{From: memAddr(memRemote), To: memAddr(follower), Port: 8300, Loss: 1})
+		time.Sleep(15 * time.Second)
+		c.within(failoverBound, 0, memRemote, "DNS", "db.query.consul.", "")
+	})
+}
+
+func TestFailoverToleratesSlowServer(t *testing.T) {
+	for name, slow := range map[string]func(c *memCluster, server int){
+		"slow links": func(c *memCluster, _ int) {
+			c.net.Add(memnet.Rule{From: memAddr(memClient), Delay: 300 * time.Millisecond, Jitter: 300 * time.Millisecond})
+		},
+		"one slow link": func(c *memCluster, n int) {
+			c.net.Add(memnet.Rule{From: memAddr(n), To: memAddr(memClient), Delay: 2 * time.Second})
+		},
+		"pause": func(c *memCluster, n int) {
+			time.AfterFunc(3*time.Second, c.net.Add(memnet.Rule{From: memAddr(n), Delay: 3 * time.Second}))
+		},
+	} {
+		inMemCluster(t, name, func(c *memCluster) {
+			_, follower := c.roles()
+			c.startVia(memClient, follower)
+			slow(c, follower)
+			for range 5 {
+				c.must(c.do(memClient, "PUT", "/v1/kv/a", "1"))
+				c.must(c.do(memClient, "PUT", "/v1/kv/a", strings.Repeat("x", 400<<10)))
+				c.must(c.do(memClient, "GET", "/v1/kv/a", ""))
+			}
+		})
+	}
+}
+
+// A silent follower may only be paused, so a write waits longer for it.
+func TestFailoverAfterFollowerFault(t *testing.T) {
+	inMemCluster(t, "power failure", func(c *memCluster) {
+		_, follower := c.roles()
+		c.startVia(memClient, follower)
+		c.hosts[follower].PowerOff()
+		c.within(5*time.Second, 1, memClient, "PUT", "/v1/kv/a", "1")
+	})
+}
+
+func TestFailoverHoldsRequestsWithoutLeader(t *testing.T) {
+	inMemCluster(t, "client", func(c *memCluster) {
+		leader, follower := c.roles()
+		c.startVia(memClient, follower)
+		c.partition(leader, 1, 2, 3)
+		c.partition(follower, 1, 2, 3)
+		time.Sleep(time.Second)
+		for _, method := range []string{"PUT", "GET"} {
+			start := time.Now()
+			err := c.do(memClient, method, "/v1/kv/a", "")
+			if took := time.Since(start); err == nil || !strings.Contains(err.Error(), ": No cluster leader") || took.Round(time.Second) != 7*time.Second {
+				c.t.Errorf("%s after %v: %v", method, took, err)
+			}
+		}
+		c.within(100*time.Millisecond, 0, memClient, "GET", "/v1/kv/a?stale", "")
+	})
+}
+
+// Gossip takes a while to notice that a partition has healed. Requests do not wait for it.
+func TestFailoverUsesServersThatGossipBelievesFailed(t *testing.T) {
+	inMemCluster(t, "client", func(c *memCluster) {
+		c.startVia(memClient, 1)
+		in := c.net.Add(memnet.Rule{To: memAddr(memClient), Loss: 1})
+		out := c.net.Add(memnet.Rule{From: memAddr(memClient), Loss: 1})
+		time.Sleep(2 * time.Minute)
+		in()
+		out()
+		c.within(failoverBound, 0, memClient, "PUT", "/v1/kv/a", "1")
+	})
+}

@@ -1,0 +1,96 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"praetor/internal/driver/forward"
+	"praetor/internal/state"
+	"praetor/raft"
+)
+
+// The headers with which agents find a server that has a leader. Older releases
+// ignore the first and never send the others.
+const (
+	headerNoHold     = "X-Praetor-No-Hold"    // request: without a leader, reject this at once
+	headerLeaderless = "X-Praetor-Leaderless" // response: the server had no leader, and logged nothing for this request
+	headerLeaderAge  = "X-Praetor-Leader-Age" // response to a probe: how long the server has known its leader
+)
+
+const (
+	pathProbe    = "/v1/status/leader" // every release serves it, without a token
+	probeTimeout = 10 * time.Second
+	maxProbe     = 1 << 10 // bytes read of a probe's response or of a rejection
+)
+
+// errRejected is the error of an attempt that a server without a leader has rejected.
+var errRejected = errors.New("the server has no leader")
+
+type leaderlessKey struct{}
+
+// Leaderless reports whether ctx belongs to a request that must fail with
+// state.ErrNoLeader wherever it needs the leader, even if one is known by now. The
+// agent that sent it relies on that to send it to another server.
+func Leaderless(ctx context.Context) bool { return ctx.Value(leaderlessKey{}) != nil }
+
+// ReportLeader returns a handler that tells agents whether this server has a leader.
+// leader returns its address, or "", and how long it has been known.
+func ReportLeader(leader func() (string, time.Duration), h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header[headerNoHold] != nil {
+			switch addr, age := leader(); {
+			case r.URL.Path == pathProbe && r.Header.Get(headerNoHold) == "probe": // exempt from the API's rate limits
+				w.Header().Set(headerLeaderAge, age.String())
+				writeJSON(w, addr, nil)
+				return
+			case addr == "":
+				w.Header().Set(headerLeaderless, "1")
+				r = r.WithContext(context.WithValue(r.Context(), leaderlessKey{}, true))
+			}
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// isRejection reports whether a server has rejected a request because it has no
+// leader. The response's body can still be read afterward.
+func isRejection(resp *http.Response) bool {
+	if resp.StatusCode != http.StatusInternalServerError || resp.Header[headerLeaderless] == nil {
+		return false
+	}
+	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxProbe)) // the next read repeats an error
+	resp.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(text), resp.Body), resp.Body}
+	return bytes.Contains(text, []byte(state.ErrNoLeader.Error()))
+}
+
+// probe asks a server for its leader.
+func (s *sender) probe(home raft.ClusterID, server netip.AddrPort) forward.Probe {
+	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
+	defer cancel()
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
+	req.Header.Set(headerNoHold, "probe")
+	setCluster(req.Header, home)
+	resp, err := s.transport.RoundTrip(req)
+	if err != nil {
+		return forward.Probe{}
+	}
+	defer resp.Body.Close()
+	var result forward.Probe
+	result.OK = json.NewDecoder(io.LimitReader(resp.Body, maxProbe)).Decode(&result.Leader) == nil
+	if resp.StatusCode == http.StatusTooManyRequests { // an older server that is busy, not dead
+		result = forward.Probe{OK: true, Leader: server}
+	}
+	if result.LeaderAge, err = time.ParseDuration(resp.Header.Get(headerLeaderAge)); err != nil {
+		result.LeaderAge = -1
+	}
+	return result
+}

@@ -1,0 +1,176 @@
+package forward
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// Server is a server as gossip reports it.
+type Server struct {
+	Addr  netip.AddrPort
+	Avoid bool // try it last, until it responds: gossip believes that it has failed
+}
+
+// Pool is the servers of one datacenter, in the order in which they are tried. The
+// zero value is empty. The driver serializes all calls on a Pool and its requests.
+type Pool struct{ members []*member }
+
+type member struct {
+	Server
+	avoided bool // Avoid is set, and the server has not responded since
+
+	probing    bool
+	probeSent  moment
+	silent     moment // when the oldest probe was sent that no response of any kind has followed
+	leaderless moment // since when the server has had no leader
+
+	// The last successful probe.
+	probed  moment
+	rtt     time.Duration
+	leader  netip.AddrPort
+	elected time.Duration // when the server learned of that leader
+}
+
+// moment is an optional time.
+type moment struct {
+	at  time.Duration
+	set bool
+}
+
+// mark sets the time unless it is set already.
+func (m *moment) mark(now time.Duration) {
+	if !m.set {
+		*m = moment{now, true}
+	}
+}
+
+func (m moment) since(t time.Duration) bool { return m.set && m.at >= t }
+
+// Update replaces the servers. Known servers keep their order, and new ones follow
+// in the order given.
+func (p *Pool) Update(servers []Server) {
+	p.members = slices.DeleteFunc(p.members, func(m *member) bool {
+		return !slices.ContainsFunc(servers, func(s Server) bool { return s.Addr == m.Addr })
+	})
+	for _, s := range servers {
+		m := p.find(s.Addr)
+		if m == nil {
+			m = &member{Server: Server{Addr: s.Addr}}
+			p.members = append(p.members, m)
+		}
+		if m.Avoid != s.Avoid {
+			m.Avoid, m.avoided = s.Avoid, s.Avoid
+		}
+	}
+	p.sort(nil, 0)
+}
+
+// Addrs returns the servers in the order in which they are tried.
+func (p *Pool) Addrs() (addrs []netip.AddrPort) {
+	for _, m := range p.members {
+		addrs = append(addrs, m.Addr)
+	}
+	return addrs
+}
+
+func (p *Pool) find(addr netip.AddrPort) *member {
+	if i := slices.IndexFunc(p.members, func(m *member) bool { return m.Addr == addr }); i >= 0 {
+		return p.members[i]
+	}
+	return nil
+}
+
+// The directions in which sort moves a server.
+const promote, demote = -1, 1
+
+// sort moves one server to the front or the back. Avoided servers stay behind all others.
+func (p *Pool) sort(moved *member, direction int) {
+	rank := func(m *member) (n int) {
+		if m.avoided {
+			n = 3
+		}
+		if m == moved {
+			n += direction
+		}
+		return n
+	}
+	slices.SortStableFunc(p.members, func(a, b *member) int { return rank(a) - rank(b) })
+}
+
+// heard records a response of any kind.
+func (p *Pool) heard(m *member) {
+	m.silent = moment{}
+	if m.avoided {
+		m.avoided = false
+		p.sort(nil, 0)
+	}
+}
+
+// Probe is the result of asking a server for its leader.
+type Probe struct {
+	OK        bool           // the server responded
+	Leader    netip.AddrPort // the zero value if it knows none
+	LeaderAge time.Duration  // how long it has known that leader; negative if it does not say
+}
+
+// Probed reports the result of a probe. The driver calls it once for each address
+// in Effects.Probe, even if the request has ended.
+func (p *Pool) Probed(now time.Duration, addr netip.AddrPort, result Probe) {
+	m := p.find(addr)
+	if m == nil || !m.probing {
+		return
+	}
+	m.probing = false
+	if !result.OK {
+		p.sort(m, demote)
+		return
+	}
+	p.heard(m)
+	if result.LeaderAge >= 0 {
+		m.elected = now - result.LeaderAge
+	} else if result.Leader != m.leader {
+		m.elected = now
+	}
+	m.probed, m.rtt, m.leader = moment{now, true}, now-m.probeSent.at, result.Leader
+	if !m.leader.IsValid() {
+		m.leaderless.mark(now)
+		return
+	}
+	m.leaderless = moment{}
+	if first := p.members[0]; first.leaderless.set || first.overdue(now) {
+		p.sort(m, promote)
+	}
+}
+
+// overdue reports whether a probe should have had its response by now.
+func (m *member) overdue(now time.Duration) bool {
+	return m.silent.set && now-m.silent.at >= probeInterval+min(m.rtt, probeInterval)
+}
+
+// probe adds a server to the probes of e, unless it was probed within the interval.
+func (m *member) probe(now, interval time.Duration, e *Effects) {
+	if m.probing || m.probeSent.set && now-m.probeSent.at < interval {
+		return
+	}
+	m.probing, m.probeSent = true, moment{now, true}
+	m.silent.mark(now)
+	e.Probe = append(e.Probe, m.Addr)
+}
+
+func (p *Pool) probeAll(now time.Duration, e *Effects) {
+	for _, m := range p.members {
+		m.probe(now, probeInterval, e)
+	}
+}
+
+// responsive returns the first server other than except that has answered a probe
+// since a given time, or nil. With needLeader, the server must know a leader.
+func (p *Pool) responsive(now, since time.Duration, except *member, needLeader bool) *member {
+	for _, m := range p.members {
+		if m != except && m.probed.since(max(since, now-probeValidity-m.rtt)) && !(needLeader && m.leaderless.set) {
+			return m
+		}
+	}
+	return nil
+}

@@ -1,0 +1,262 @@
+package forward
+
+import (
+	"net/netip"
+	"slices"
+	"time"
+)
+
+const (
+	probeAfter    = 250 * time.Millisecond // an attempt waits this long before its server is probed
+	probeInterval = 200 * time.Millisecond // between two probes of one server
+	probeValidity = time.Second            // how long a probe shows that a server responds
+	checkInterval = 50 * time.Millisecond  // between two ticks of a request
+	redialPause   = 200 * time.Millisecond // between two rounds of servers that cannot be reached
+
+	// Blocking queries wait on purpose, and there may be thousands of them.
+	blockingProbeInterval = 2 * time.Second
+	blockingCheckInterval = 500 * time.Millisecond
+
+	// How long a server may be silent or without a leader before an attempt is
+	// abandoned. Two round trips are added to each. A read only moves, but a write
+	// fails, so it waits much longer unless a recent election explains the trouble.
+	readGrace     = 300 * time.Millisecond
+	electionGrace = 600 * time.Millisecond
+	writeGrace    = 4 * time.Second
+
+	recentElection = 15 * time.Second       // longer than a connection to a dead server lasts
+	electionSpread = 250 * time.Millisecond // for all servers to learn of a new leader
+	maxMoves       = 4                      // abandoned attempts of one request
+)
+
+// Options describes a request.
+type Options struct {
+	Read    bool          // it changes nothing, so it may be sent more than once
+	Stream  bool          // its body can be sent only once
+	Redial  bool          // it is also held while no server can be reached
+	Hold    time.Duration // how long it is held while no server has a leader
+	Wait    time.Duration // of a blocking query; otherwise 0
+	Timeout time.Duration // for all attempts together, on top of Wait; 0 means none
+}
+
+// Event is an input of [Request.Step]. All but Tick end an attempt.
+type Event uint8
+
+// The events. Responded, RespondedLeaderless and Canceled also end the request.
+const (
+	Tick                Event = iota // the request starts, or Effects.Wake has come
+	Responded                        // the server responded
+	RespondedLeaderless              // it responded, as to a stale read, but has no leader
+	Rejected                         // it has no leader and did nothing; see Effects.MayReject
+	NotSent                          // it certainly did not receive the request
+	Lost                             // it may have received the request
+	Canceled                         // the caller gave up
+)
+
+// Failure is the reason why a request ends without a response.
+type Failure uint8
+
+// The failures. Only after Unknown may a write have taken effect.
+const (
+	Unreachable Failure = iota + 1 // no server could be reached
+	NoLeader                       // no server that was reached had a leader
+	Unknown                        // a server may have received the request
+)
+
+// Effects is what the driver must do after a step.
+type Effects struct {
+	Send      netip.AddrPort   // if valid, start an attempt on this server
+	MayReject bool             // a server without a leader should reject that attempt, not hold it
+	Abandon   bool             // cancel the attempt, then report how it ended
+	Probe     []netip.AddrPort // probe these servers, then call Pool.Probed
+	Wake      time.Duration    // when the next Tick is due, in place of any earlier one; 0 means never
+	Fail      Failure          // if not 0, the request has failed
+}
+
+// Request is the state of one forwarded request.
+type Request struct {
+	pool      *Pool
+	opts      Options
+	deadline  moment
+	holdUntil time.Duration
+
+	server   *member       // of the current attempt, or nil
+	sent     time.Duration // when that attempt started
+	tried    []*member     // in this round
+	rejected moment        // when a server last rejected the request
+	moves    int
+}
+
+// NewRequest returns a request to a server of the pool. A Tick starts it.
+func (p *Pool) NewRequest(now time.Duration, o Options) Request {
+	deadline := moment{now + o.Timeout + o.Wait, o.Timeout > 0}
+	return Request{pool: p, opts: o, deadline: deadline, holdUntil: now + o.Hold}
+}
+
+// Step advances the request.
+func (r *Request) Step(now time.Duration, event Event) (e Effects) {
+	switch {
+	case event != Tick:
+		r.endAttempt(now, event, &e)
+	case r.server != nil:
+		r.watch(now, &e)
+	default:
+		r.next(now, &e)
+	}
+	if r.deadline.set {
+		e.Wake = min(e.Wake, r.deadline.at)
+	}
+	return e
+}
+
+func (r *Request) expired(now time.Duration) bool { return r.deadline.set && now >= r.deadline.at }
+
+// endAttempt records how an attempt ended, and starts another if that is safe.
+func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
+	p, m := r.pool, r.server
+	r.server = nil
+	switch event {
+	case Responded:
+		p.heard(m)
+		if len(r.tried) > 0 {
+			p.sort(m, promote)
+		}
+	case RespondedLeaderless:
+		p.heard(m)
+		m.leaderless.mark(now)
+		p.probeAll(now, e)
+	case Rejected:
+		p.heard(m)
+		m.leaderless.mark(now)
+		r.rejected, e.Wake = moment{now, true}, now+checkInterval
+	case Canceled:
+		if m.overdue(now) {
+			p.sort(m, demote)
+		} else if r.opts.Wait == 0 && len(p.members) > 1 {
+			m.probe(now, probeInterval, e) // demotes the server if it fails
+		}
+	case NotSent, Lost:
+		p.sort(m, demote)
+		r.tried = append(r.tried, m)
+		if event == Lost && !r.mayResend(now) {
+			e.Fail = Unknown
+			return
+		}
+		r.next(now, e)
+	}
+}
+
+// mayResend reports whether a request that one server may have received can go to
+// another. A write cannot: it could be applied twice.
+func (r *Request) mayResend(now time.Duration) bool {
+	if !r.opts.Read {
+		return false
+	}
+	return !r.opts.Stream && !r.expired(now) && r.untried() != nil
+}
+
+func (r *Request) untried() *member {
+	for _, m := range r.pool.members {
+		if !slices.Contains(r.tried, m) {
+			return m
+		}
+	}
+	return nil
+}
+
+// next starts an attempt, holds the request, or fails it.
+func (r *Request) next(now time.Duration, e *Effects) {
+	m := r.untried()
+	held := now < r.holdUntil && !r.expired(now)
+	if r.rejected.set {
+		// An election may be under way, and the next server may be the dead leader.
+		// A write that was sent there would fail with an unknown outcome.
+		m = r.pool.responsive(now, r.rejected.at, nil, true)
+		if !held {
+			e.Fail = NoLeader
+			return
+		}
+		if m == nil || slices.Contains(r.tried, m) {
+			r.pool.probeAll(now, e)
+			r.tried, e.Wake = nil, now+checkInterval
+			return
+		}
+	}
+	switch {
+	case m != nil && !r.expired(now):
+		r.server, r.sent = m, now
+		e.Send, e.MayReject, e.Wake = m.Addr, !r.opts.Stream && len(r.pool.members) > 1, now+probeAfter
+		if r.opts.Wait > 0 {
+			e.Wake = now + blockingProbeInterval
+		}
+	case held && r.opts.Redial:
+		r.tried, e.Wake = nil, now+redialPause
+	default:
+		e.Fail = Unreachable
+	}
+}
+
+// watch probes the server of an attempt that is waiting. If that server is silent
+// or has no leader, it probes the others, and may abandon the attempt.
+func (r *Request) watch(now time.Duration, e *Effects) {
+	p, m := r.pool, r.server
+	probeEvery, checkEvery := probeInterval, checkInterval
+	if r.opts.Wait > 0 {
+		probeEvery, checkEvery = blockingProbeInterval, blockingCheckInterval
+	}
+	e.Wake = now + checkEvery
+	hasOthers := slices.ContainsFunc(p.members, func(o *member) bool { return o != m })
+	switch {
+	case r.expired(now):
+		e.Abandon, e.Wake = true, 0
+	case hasOthers && (m.overdue(now) || m.leaderless.set):
+		p.probeAll(now, e)
+		if other := r.replacement(now); other != nil && r.moves < maxMoves {
+			p.sort(other, promote)
+			r.moves++
+			r.tried, r.rejected, r.holdUntil = nil, moment{}, now+r.opts.Hold
+			e.Abandon, e.Wake = true, 0
+		}
+	case hasOthers:
+		if m.probe(now, probeEvery, e); !m.probing {
+			e.Wake = max(e.Wake, m.probeSent.at+probeEvery)
+		}
+	default:
+		e.Wake = now + blockingProbeInterval // another server may join
+	}
+}
+
+// replacement returns the server for which the attempt should be abandoned, or nil.
+func (r *Request) replacement(now time.Duration) *member {
+	m := r.server
+	var trouble time.Duration // how long the server has been silent or without a leader
+	if m.overdue(now) {
+		trouble = now - max(m.silent.at, r.sent)
+	}
+	if m.leaderless.set && m.probed.since(r.sent) {
+		trouble = max(trouble, m.probed.at-max(m.leaderless.at, r.sent))
+	}
+	repeatable := r.opts.Read && !r.opts.Stream
+	other := r.pool.responsive(now, r.sent, m, true)
+	if other == nil && repeatable && m.overdue(now) {
+		other = r.pool.responsive(now, r.sent, m, false) // it can serve a stale read
+	}
+	if other == nil {
+		return nil
+	}
+	grace, age := writeGrace, now-other.elected
+	switch {
+	case repeatable:
+		grace = readGrace
+	case age < electionSpread:
+		return nil
+	case age < recentElection && other.leader != m.Addr:
+		grace = electionGrace
+	case r.opts.Stream:
+		return nil // the upload itself may be what delays the probes
+	}
+	if trouble < grace+2*other.rtt {
+		return nil
+	}
+	return other
+}
