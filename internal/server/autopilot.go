@@ -143,7 +143,7 @@ func (s *Server) whyRemove(now time.Duration, h Health, sh ServerHealth) string 
 		return "is no server any more"
 	}
 	c, w := s.machine.View.AutopilotConfig(), s.duties.watched[sh.ID]
-	replaced := sh.Voter && (h.voters() > w.among || h.isReplaced(sh))
+	replaced := sh.Voter && h.voters() > w.among || h.isReplaced(sh)
 	due := w.dead > 0 && (replaced || now-w.dead >= deadServerTimeout)
 	if c.CleanupDeadServers && due && (!sh.Voter || uint64(h.healthyVoters()) >= c.MinQuorum) {
 		return "has failed"
