@@ -20,9 +20,8 @@ type forwarding struct {
 	pool *forward.Pool
 
 	// Guarded by sender.mu.
-	home     *raft.ClusterID // that the servers must belong to, which may change while a request is held; 0 means any
-	request  forward.Request
-	attempts int // counts those that have ended, so that a late timer does nothing
+	home    *raft.ClusterID // that the servers must belong to, which may change while a request is held; 0 means any
+	request forward.Request
 }
 
 // forwardError is the error of a request that the forwarding policy has failed.
@@ -77,7 +76,7 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, home *raft.Clust
 		}
 		server := e.Send
 		resp, err := f.try(attempt, e)
-		if errors.As(err, new(brokenBody)) {
+		if err != nil && errors.As(err, new(brokenBody)) {
 			return nil, err
 		}
 		event := eventOf(req, resp, err)
@@ -134,53 +133,58 @@ func (f *forwarding) stepLocked(event forward.Event) forward.Effects {
 // try makes one attempt. A timer ticks the request until the response begins.
 func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(req.Context())
-	var timer *time.Timer
-	var abandoned error
+	a := &watchedAttempt{cancel: cancel}
 	f.mu.Lock()
-	number, start, home := f.attempts, f.now(), *f.home
-	timer = time.AfterFunc(e.Wake-start, func() {
+	start, home := f.now(), *f.home
+	a.timer = time.AfterFunc(e.Wake-start, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		if f.attempts != number {
+		if a.ended {
 			return
 		}
 		if e := f.stepLocked(forward.Tick); e.Abandon {
-			abandoned = fmt.Errorf("no answer within %v", (f.now() - start).Round(time.Millisecond))
+			a.abandoned = fmt.Errorf("no answer within %v", (f.now() - start).Round(time.Millisecond))
 			cancel()
 		} else {
-			timer.Reset(e.Wake - f.now())
+			a.timer.Reset(e.Wake - f.now())
 		}
 	})
 	f.mu.Unlock()
 	resp, err := f.attempt(ctx, req, home, e.Send, e.MayReject)
 	f.mu.Lock()
-	f.attempts++
-	timer.Stop()
+	a.ended = true
+	a.timer.Stop()
 	f.mu.Unlock()
 	switch {
-	case err == nil && abandoned == nil:
-		resp.Body = &cancelingBody{resp.Body, cancel}
+	case err == nil && a.abandoned == nil:
+		a.ReadCloser, resp.Body = resp.Body, a
 		return resp, nil
 	case err == nil:
 		resp.Body.Close()
-		err = abandoned
-	case abandoned != nil && isDialError(err):
-		err = dialError(abandoned)
-	case abandoned != nil && err != errRejected:
-		err = abandoned
+		err = a.abandoned
+	case a.abandoned != nil && isDialError(err):
+		err = dialError(a.abandoned)
+	case a.abandoned != nil && err != errRejected:
+		err = a.abandoned
 	}
 	cancel()
 	return nil, err
 }
 
-// cancelingBody cancels the context of an attempt when its response is closed.
-type cancelingBody struct {
+// watchedAttempt is the state of one attempt. It also wraps the body of the response,
+// to cancel the attempt's context when that is closed.
+type watchedAttempt struct {
 	io.ReadCloser
 	cancel context.CancelFunc
+
+	// Guarded by sender.mu.
+	timer     *time.Timer
+	abandoned error
+	ended     bool // a late timer must do nothing
 }
 
 // Close implements io.Closer.
-func (b *cancelingBody) Close() error {
-	defer b.cancel()
-	return b.ReadCloser.Close()
+func (a *watchedAttempt) Close() error {
+	defer a.cancel()
+	return a.ReadCloser.Close()
 }

@@ -29,6 +29,9 @@ const (
 	maxProbe     = 1 << 10 // bytes read of a probe's response or of a rejection
 )
 
+// noHold is the value of headerNoHold in a forwarded request.
+var noHold = []string{"1"}
+
 // errRejected is the error of an attempt that a server without a leader has rejected.
 var errRejected = errors.New("the server has no leader")
 

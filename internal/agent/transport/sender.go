@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/netip"
+	"net/url"
 	"sync"
 	"time"
 
@@ -35,13 +37,14 @@ func (s *sender) now() time.Duration { return time.Since(s.epoch) }
 // attempt sends a request to one server, until ctx ends. home is the cluster that the
 // server must belong to; 0 means any. For mayReject, see forward.Effects.
 func (s *sender) attempt(ctx context.Context, req *http.Request, home raft.ClusterID, server netip.AddrPort, mayReject bool) (*http.Response, error) {
-	attempt := req.Clone(ctx)
-	attempt.URL.Scheme, attempt.URL.Host = "http", server.String()
+	attempt := req.WithContext(ctx) // a shallow copy is cheaper than Clone
+	attempt.URL = &url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
+	attempt.Header = maps.Clone(req.Header)
 	attempt.Body = attemptBody(req)
 	setCluster(attempt.Header, home)
 	delete(attempt.Header, headerNoHold) // the previous hop may have set it
 	if mayReject {
-		attempt.Header[headerNoHold] = []string{"1"}
+		attempt.Header[headerNoHold] = noHold
 	}
 	resp, err := s.transport.RoundTrip(attempt)
 	if err == nil && mayReject && isRejection(resp) {
