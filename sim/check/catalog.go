@@ -70,22 +70,53 @@ func (c *nodes) leftLately(h Host) bool {
 }
 
 // News compares the catalog with gossip some time after a leader has heard that a member
-// failed, unless a fault comes in between.
+// failed, unless a fault comes in between. The deadline moves while the leader is isolated.
 func (c *nodes) News(a Agent, about Host, e swim.Event) {
 	if e.Kind != swim.Failed || a.Server() == nil || !a.Server().Status().Leading {
 		return
 	}
 	heard := c.Now()
-	a.Later(boundReconcile, func() {
+	due := heard + boundReconcile
+	var poll func()
+	poll = func() {
 		m, known := a.Member(about.Name())
 		if c.Disturbed() > heard || !a.Server().Status().Leading || !known || m.State != swim.Dead || m.Incarnation != e.Member.Incarnation {
 			return
 		}
-		if got := Health(a.Server().View(), about.Name()); got == catalog.Passing {
+		if c.isolated(a) {
+			due = c.Now() + pollIsolation + server.NewcomerGrace + boundReconcile
+		}
+		switch got := Health(a.Server().View(), about.Name()); {
+		case got != catalog.Passing:
+		case c.Now() < due:
+			a.Later(pollIsolation, poll)
+		default:
 			c.Fail(ruleCritical, on(a.Host(), about),
 				"%s has heard at %.6fs that %s failed, but its catalog says that it is %s", a.Host().Name(), heard.Seconds(), about.Name(), got)
 		}
-	})
+	}
+	poll()
+}
+
+// pollIsolation is how often a leader that has yet to write a failure is examined.
+const pollIsolation = time.Second
+
+// isolated reports whether a leader's gossip is wrong about most of the other voters
+// that run. Such a leader must not trust it about any node, until gossip has recovered
+// and server.NewcomerGrace has passed at the most.
+func (c *nodes) isolated(a Agent) bool {
+	running, unseen := 0, 0
+	for _, p := range a.Server().Status().Config.Voters {
+		h := hostWith(c, p.ID)
+		if h == nil || h == a.Host() || h.Agent() == nil {
+			continue
+		}
+		running++
+		if m, known := a.Member(h.Name()); !known || m.State != swim.Alive {
+			unseen++
+		}
+	}
+	return 2*unseen > running
 }
 
 // Quiet checks that the leader's catalog says of every node of its pool what is true:

@@ -24,8 +24,9 @@ func (r *randomScenario) routine() {
 	r.line("expect members %d alive", n+2)
 	r.line("expect health a1 passing")
 	r.line("expect health a2 passing")
-	r.line("clients 2 keys=3 think=%dms", pick(r, 100, 500))
-	r.line(pick(r, "lockers 2 think=500ms ttl=6s", "users 1 think=1s", "services 3 flip=5s"))
+	c.clients = fmt.Sprintf("clients 2 keys=3 think=%dms", pick(r, 100, 500))
+	c.workload = pick(r, "lockers 2 think=500ms ttl=6s", "users 1 think=1s", "services 3 flip=5s")
+	c.startWorkloads()
 	for c.chores = 1; c.chores <= 4; c.chores++ {
 		if len(c.names) < 3 {
 			c.grow()
@@ -46,8 +47,12 @@ func (r *randomScenario) routine() {
 type cluster struct {
 	*randomScenario
 	names, ids []string
-	chores     int // the number of the one that is being drawn
+	chores     int    // the number of the one that is being drawn
+	clients    string // the step that starts the key/value clients
+	workload   string // the step that starts the other workload
 }
+
+func (c *cluster) startWorkloads() { c.line("%s\n%s", c.clients, c.workload) }
 
 func (c *cluster) any() string { return pick(c.randomScenario, c.names...) }
 
@@ -191,11 +196,16 @@ func (c *cluster) suspend() {
 }
 
 // blackout cuts all power. One agent stays down: its node must not vanish.
+// A restarted server replays its log, and passes through old states on the way. So the
+// catalog is examined only after every server has applied a new write.
 func (c *cluster) blackout() {
 	all := strings.Join(c.names, ",")
 	c.line("crash %s,a1,a2", all)
 	c.pause(5 * time.Second)
 	c.line("restart %s,a2", all)
+	c.line("expect leader within 60s")
+	c.line("put replayed %d", c.chores)
+	c.line("expect key replayed %d within 60s", c.chores)
 	c.line("expect health a1 critical within 60s")
 	c.line("expect node a1 for %ds", pick(c.randomScenario, 1, 70))
 	c.line("restart a1")
@@ -203,12 +213,21 @@ func (c *cluster) blackout() {
 }
 
 // agentLeaves takes an agent away under a session that only time may end.
+// The node stays for as long as any such session lives. Lockers create them on any node
+// and renew them, so they must stop before the node can be expected to go.
 func (c *cluster) agentLeaves() {
 	c.line("session held%d on=a1 ttl=10s checks=none via %s", c.chores, c.any())
 	c.line("leave a1")
 	c.line("wait 1s")
 	c.line("expect session held%d for 8s", c.chores)
+	lockers := strings.HasPrefix(c.workload, "lockers")
+	if lockers {
+		c.line("stop")
+	}
 	c.line("expect no node a1 within 20s")
+	if lockers {
+		c.startWorkloads()
+	}
 	c.line("restart a1")
 	c.line("expect health a1 passing within 60s")
 }

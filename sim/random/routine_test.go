@@ -1,0 +1,48 @@
+package random
+
+import (
+	"testing"
+
+	"praetor/sim/kernel"
+	"praetor/sim/scenario"
+	"praetor/sim/world"
+)
+
+// playRoutine plays the steps that draw generates on a healthy cluster with a workload.
+func playRoutine(t *testing.T, workload string, draw func(*cluster)) {
+	t.Helper()
+	c := &cluster{
+		randomScenario: &randomScenario{rand: kernel.Stream(1, "routine test")},
+		names:          []string{"n1", "n2", "n3"},
+		clients:        "clients 1 think=500ms", workload: workload,
+	}
+	c.line("servers 3\nagents 2\nexpect health a1 passing\nexpect health a2 passing")
+	c.startWorkloads()
+	draw(c)
+	s, err := scenario.Parse("routine", c.text.String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r, err := world.Play(s, world.Options{Seed: 1}); err != nil || r.Failure != nil {
+		t.Errorf("%v %v", err, r.Failure)
+	}
+}
+
+// With this many lockers, some always keep a session alive on the node that leaves.
+func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
+	playRoutine(t, "lockers 120 think=1s ttl=6s", func(c *cluster) {
+		c.line("wait 2s")
+		c.agentLeaves()
+	})
+}
+
+// A log is replayed in slices, and the first slice of this one ends while a1 is critical.
+// The leader shows that state before its followers have applied anything.
+func TestBlackoutIsNotJudgedDuringLogReplay(t *testing.T) {
+	playRoutine(t, "kill a1", func(c *cluster) {
+		c.line("expect health a1 critical within 20s")
+		c.line("clients 4 think=10ms mix=put:1\nwait 5s\nstop")
+		c.line("restart a1\nexpect health a1 passing within 60s")
+		c.blackout()
+	})
+}
