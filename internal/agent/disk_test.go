@@ -8,6 +8,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/agent/telemetry"
+	"praetor/internal/driver/diskqueue"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"
@@ -38,9 +39,18 @@ func newOwnDisk(t *testing.T) ownDisk {
 	}
 	t.Cleanup(func() { log.Close() })
 	r := diskSpace{slog.New(slog.DiscardHandler), func() (uint64, bool) { return *own.free, true }}
-	own.disk = newDisk(log, r, new(telemetry.ServerMetrics), func(raft.WriteID) {}, nil)
+	own.disk = newDisk(log, r, new(telemetry.ServerMetrics), keepsFrom{}, nil)
 	return own
 }
+
+// keepsFrom is a server that needs its log from an index on.
+type keepsFrom struct {
+	diskServer
+	first raft.Index
+}
+
+func (keepsFrom) persisted(raft.WriteID)                              {}
+func (k keepsFrom) snapshotSaved(raft.SnapshotMeta, error) raft.Index { return k.first }
 
 // next waits for jobs and carries them out.
 func (d ownDisk) next() {
@@ -54,7 +64,7 @@ func (d ownDisk) next() {
 // append adds an entry to the log.
 func (d ownDisk) append(i raft.Index) {
 	d.t.Helper()
-	d.add(job{write: &raft.Write{ID: raft.WriteID(i), Entries: []raft.Entry{{Index: i, Term: 1, Kind: raft.EntryNoop}}}})
+	d.Enqueue(diskqueue.Job{Write: &raft.Write{ID: raft.WriteID(i), Entries: []raft.Entry{{Index: i, Term: 1, Kind: raft.EntryNoop}}}})
 	d.next()
 }
 
@@ -63,9 +73,10 @@ func (d ownDisk) append(i raft.Index) {
 func (d ownDisk) save(at, first raft.Index) raft.SnapshotMeta {
 	d.t.Helper()
 	meta := raft.SnapshotMeta{Index: at, Term: 1, Config: raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}}}
-	d.snapshot(&server.SnapshotTask{
+	d.diskServer = keepsFrom{first: first}
+	d.queue.Submit(&server.Effects{Snapshot: &server.SnapshotTask{
 		Meta: meta, View: &state.View{Index: uint64(at), Term: 1, KV: kv.New(), Catalog: catalog.New()},
-	}, func(error) raft.Index { return first })
+	}})
 	d.next() // there is room for it
 	d.next() // it is the log's
 	d.next() // and the log is compacted
@@ -101,7 +112,7 @@ func TestASnapshotIsWrittenOnlyIfItFits(t *testing.T) {
 		t.Errorf("%d snapshots are left, and %v", snapshots(), err)
 	}
 	*d.free = 10
-	if err := d.space.makeRoom(d.log); !errors.Is(err, errNoRoom) {
+	if err := d.space.makeRoom(d.log); !errors.Is(err, diskqueue.ErrNoRoom) {
 		t.Errorf("with 10 bytes free: %v", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"praetor/internal/driver/diskqueue"
 	"praetor/raft/wal"
 )
 
@@ -25,8 +26,8 @@ type diskSpace struct {
 const logReserve = 128 << 20
 
 // makeRoom makes room for another snapshot of the size of the last one. It
-// returns errNoRoom if that is not possible. Only the goroutine that writes the
-// log may call it.
+// returns diskqueue.ErrNoRoom if that is not possible. Only the goroutine that
+// writes the log may call it.
 func (r diskSpace) makeRoom(w *wal.WAL) error {
 	_, last, err := w.OpenSnapshot()
 	if errors.Is(err, wal.ErrNoSnapshot) {
@@ -48,12 +49,10 @@ func (r diskSpace) makeRoom(w *wal.WAL) error {
 		free, _ = r.free()
 	}
 	if free < need {
-		return fmt.Errorf("%w: %d MB are free, and a snapshot needs about %d MB", errNoRoom, free>>20, need>>20+1)
+		return fmt.Errorf("%w: %d MB are free, and a snapshot needs about %d MB", diskqueue.ErrNoRoom, free>>20, need>>20+1)
 	}
 	if free < 3*size+logReserve {
 		r.log.Warn("log: the disk becomes full; give it more room before the log finds none and the server stops", "free_mb", free>>20, "snapshot_mb", size>>20)
 	}
 	return nil
 }
-
-var errNoRoom = errors.New("the disk is nearly full")

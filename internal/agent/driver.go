@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"sync"
 	"time"
 
 	"praetor/catalog"
@@ -27,7 +26,7 @@ type driver struct {
 	links           *transport.Links
 	disk            *disk // nil if everything is kept in memory
 	memory          memoryDisk
-	loading         sync.Mutex // held while a saved state is read
+	loading         chan struct{} // a semaphore, held while a saved state is read
 	log             *slog.Logger
 	meters          *telemetry.ServerMetrics
 	standstillCheck standstill
@@ -44,6 +43,7 @@ func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.L
 	d := &driver{
 		Loop: lan.Loop, server: s, lan: lan, fail: fail, log: log,
 		waiting: map[server.RequestID]chan server.Answer{},
+		loading: make(chan struct{}, 1),
 		meters:  new(telemetry.ServerMetrics),
 	}
 	d.Tick, d.Deadline, d.Settle = s.Tick, s.Deadline, d.carryOut
@@ -68,13 +68,13 @@ func (d *driver) carryOut(now time.Duration) {
 			go wake()
 		}
 		if d.disk != nil {
-			d.disk.carryOut(e, d.snapshotData)
-			d.snapshot(e.Snapshot)
-			d.load(e.Loads)
+			d.disk.queue.Submit(&e)
 			return
 		}
 		d.memory.carryOut(now, d.server, &e)
-		d.load(e.Loads)
+		for _, t := range e.Loads {
+			go d.load(t, io.NopCloser(t.Source))
+		}
 		if len(e.Writes) == 0 {
 			return
 		}
@@ -104,40 +104,27 @@ func (d *driver) receive(ctx context.Context, from raft.NodeID, b server.PeerBod
 	return d.Post(ctx, func(now time.Duration) { d.server.ReceivePeer(now, from, b) })
 }
 
-// snapshot lets the disk write a snapshot while everything else goes on.
-func (d *driver) snapshot(t *server.SnapshotTask) {
-	if t == nil {
-		return
-	}
-	d.disk.snapshot(t, func(err error) (first raft.Index) {
-		d.Call(context.Background(), func(now time.Duration) { first = d.server.SnapshotSaved(now, t.Meta, err) })
-		return first
-	})
+func (d *driver) persisted(id raft.WriteID) {
+	d.Post(context.Background(), func(now time.Duration) { d.server.Persisted(now, id) })
 }
 
-// load reads a saved state while everything else goes on, and gives it to the
-// server. It reads one at a time, so that there are never more than two states
-// in memory. Queries that wait for a change of the replaced state are woken
-// outside the loop.
-func (d *driver) load(tasks []*server.LoadTask) {
-	for _, t := range tasks {
-		read := func(src io.Reader, err error) {
-			d.loading.Lock()
-			defer d.loading.Unlock()
-			var v, replaced *state.View
-			if err == nil {
-				v, err = t.Load(src)
-			}
-			d.Call(context.Background(), func(now time.Duration) { replaced = d.server.Loaded(now, t, v, err) })
-			if replaced != nil {
-				replaced.Abandon()
-			}
-		}
-		if t.Source != nil {
-			go read(t.Source, nil)
-		} else {
-			d.disk.load(read)
-		}
+func (d *driver) snapshotSaved(meta raft.SnapshotMeta, err error) (first raft.Index) {
+	d.Call(context.Background(), func(now time.Duration) { first = d.server.SnapshotSaved(now, meta, err) })
+	return first
+}
+
+// load reads a saved state and gives it to the server. It reads one at a time,
+// so that there are never more than two states in memory. Queries that wait for
+// a change of the replaced state are woken outside the loop.
+func (d *driver) load(t *server.LoadTask, src io.ReadCloser) {
+	defer src.Close()
+	d.loading <- struct{}{}
+	defer func() { <-d.loading }()
+	v, err := t.Load(src)
+	var replaced *state.View
+	d.Call(context.Background(), func(now time.Duration) { replaced = d.server.Loaded(now, t, v, err) })
+	if replaced != nil {
+		replaced.Abandon()
 	}
 }
 

@@ -44,8 +44,7 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 		})
 	if a.wal != nil {
 		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) { return telemetry.FreeSpace(a.data.file("raft")) }}, d.meters,
-			func(id raft.WriteID) { d.Post(ctx, func(now time.Duration) { d.server.Persisted(now, id) }) },
-			func(err error) {
+			d, func(err error) {
 				a.fail(fmt.Errorf("the log cannot be written, so nothing can be promised any more: %w", err))
 			})
 	}

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"praetor/internal/server"
+	"praetor/internal/driver/diskqueue"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/raft/wal"
@@ -19,32 +19,22 @@ import (
 // segmentSize is small, so that even short runs fill many segments of the log.
 const segmentSize = 16 << 10
 
-// storage makes the writes of a process durable. It uses the real log, package
-// wal, on the simulated disk. As in the real driver, jobs that come during a
-// sync wait, and the next sync makes all their writes durable at once.
+// storage runs the agent's disk queue and log on the simulated disk. Jobs that
+// come during a sync wait, and the next sync makes all their writes durable at
+// once. snapshots.go has the rest of its diskqueue.Driver methods.
 type storage struct {
-	proc      *process
-	wal       *wal.WAL
-	queue     []job
-	spare     []job // memory for the queue
-	busy      bool
-	installed bool                // a write that is not confirmed yet puts the leader's snapshot to use
-	incoming  *wal.SnapshotWriter // writes the leader's snapshot, until that is complete
-	outgoing  *wal.Outgoing
-	delay     time.Duration // total delay of the disk's operations so far
-}
-
-// job is a write that the core asks for, or another operation that must keep its
-// place among the writes.
-type job struct {
-	write *raft.Write
-	do    func() error
+	proc  *process
+	wal   *wal.WAL
+	queue *diskqueue.Queue
+	jobs  []diskqueue.Job
+	spare []diskqueue.Job // memory for jobs
+	busy  bool
+	delay time.Duration // total delay of the disk's operations so far
 }
 
 // openStorage recovers the log and the newest snapshot from the disk.
 func openStorage(p *process) (*storage, raft.Stored, *state.View, error) {
-	p.host.faults.at = opening
-	defer func() { p.host.faults.at = "" }()
+	defer p.host.faults.enter(opening)()
 	w, stored, err := wal.Open(p.host.disk, wal.Options{SegmentSize: segmentSize})
 	if err != nil {
 		return nil, raft.Stored{}, nil, fmt.Errorf("open the log: %w", err)
@@ -53,7 +43,9 @@ func openStorage(p *process) (*storage, raft.Stored, *state.View, error) {
 		p.host.world.say(p.host.name, "disk: %s", r)
 	}
 	view, err := loadSnapshot(w)
-	return &storage{proc: p, wal: w, outgoing: wal.NewOutgoing(w)}, stored, view, err
+	s := &storage{proc: p, wal: w}
+	s.queue = diskqueue.New(w, s)
+	return s, stored, view, err
 }
 
 // loadSnapshot returns the state in the log's snapshot, or nil if there is none.
@@ -69,65 +61,39 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 	return state.LoadView(src)
 }
 
-// carryOut queues the disk operations that the core asks for, in the right order.
-func (s *storage) carryOut(e *server.Effects) {
-	for _, part := range e.SnapshotParts {
-		s.queue = append(s.queue, job{do: func() error { return s.receive(part) }})
+// Enqueue adds jobs. A power failure can be aimed at those that have a stage.
+func (s *storage) Enqueue(jobs ...diskqueue.Job) {
+	for _, j := range jobs {
+		if do, at := j.Do, point(j.Stage); at != "" {
+			j.Do = func() error {
+				defer s.proc.host.faults.enter(at)()
+				return do()
+			}
+		}
+		s.jobs = append(s.jobs, j)
 	}
-	for i := range e.Writes {
-		s.queue = append(s.queue, job{write: &e.Writes[i]})
-	}
-	for _, t := range e.Loads {
-		s.queue = append(s.queue, job{do: func() error { return s.load(t) }})
-	}
-	for _, r := range e.SnapshotReads {
-		s.queue = append(s.queue, job{do: func() error { s.read(r); return nil }})
-	}
-	if e.Snapshot != nil {
-		s.save(e.Snapshot)
-	}
-	s.next()
 }
 
 // next does the queued jobs and begins to sync their writes, unless a sync is
 // under way.
 func (s *storage) next() {
-	for !s.busy && len(s.queue) > 0 {
-		jobs := s.queue
-		s.queue, s.spare = s.spare, nil
-		err := s.work(jobs)
+	for !s.busy && len(s.jobs) > 0 {
+		jobs := s.jobs
+		s.jobs, s.spare = s.spare, nil
+		batch, err := s.queue.Run(jobs)
 		clear(jobs)
 		s.spare = jobs[:0]
 		if err != nil {
 			s.fail(err)
-			return
+		} else if batch.Last > 0 {
+			s.busy = true
+			s.proc.later(s.proc.host.storage.latency()+s.stalled(), func() { s.sync(batch) })
 		}
 	}
 }
 
-func (s *storage) work(jobs []job) error {
-	var last raft.WriteID
-	for _, j := range jobs {
-		var err error
-		if j.write != nil {
-			err, last = s.wal.Append(*j.write), j.write.ID
-			s.installed = s.installed || j.write.Snapshot != nil
-		} else {
-			err = j.do()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if last > 0 {
-		s.busy = true
-		s.proc.later(s.proc.host.storage.latency()+s.stalled(), func() { s.sync(last) })
-	}
-	return nil
-}
-
-// sync makes all writes up to last durable, and tells the server.
-func (s *storage) sync(last raft.WriteID) {
+// sync makes the writes of a batch durable, and tells the server.
+func (s *storage) sync(batch diskqueue.Batch) {
 	w := s.proc.host.world
 	w.counts.Syncs++
 	w.syncs(s.proc.host)
@@ -139,12 +105,11 @@ func (s *storage) sync(last raft.WriteID) {
 	}
 	s.busy = false
 	s.next()
-	w.check.Persisted(s.proc, last)
-	if s.installed {
-		s.installed = false
+	w.check.Persisted(s.proc, batch.Last)
+	if batch.Installs {
 		s.proc.host.rehearse(2, "it had confirmed the leader's snapshot")
 	}
-	s.proc.server.Persisted(s.proc.now(), last)
+	s.proc.server.Persisted(s.proc.now(), batch.Last)
 	s.proc.carryOut()
 }
 
@@ -200,10 +165,16 @@ type point string
 
 const (
 	opening    point = "open"
-	saving     point = "save"
-	installing point = "install"
-	compacting point = "compact"
+	saving           = point(diskqueue.Save)
+	installing       = point(diskqueue.Install)
+	compacting       = point(diskqueue.Compact)
 )
+
+// enter marks the disk as being at a point, until leave is called.
+func (f *diskFaults) enter(at point) (leave func()) {
+	f.at = at
+	return func() { f.at = "" }
+}
 
 // doom is a power failure that waits for its point. From then on every
 // operation on the disk fails: that is all that the server can notice before it

@@ -223,7 +223,8 @@ func (p *process) carryOut() {
 	if p.server != nil {
 		p.noteChanges(e.Writes)
 		w.check.Wrote(p, &e)
-		p.store.carryOut(&e)
+		p.store.queue.Submit(&e)
+		p.store.next()
 		for _, wake := range e.Wake {
 			wake()
 		}

@@ -1,0 +1,212 @@
+// Package diskqueue turns the disk effects of a server into ordered operations
+// on its write-ahead log. The agent and the simulator share it. It starts no
+// goroutine and reads no clock: a [Driver] decides when and where each step runs.
+//
+// A snapshot of the server's own state takes these steps:
+//
+//	queue        make room                  use it                     compact
+//	background             write, commit
+//	server                                          SnapshotSaved
+package diskqueue
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"praetor/internal/server"
+	"praetor/internal/state"
+	"praetor/raft"
+	"praetor/raft/wal"
+)
+
+// Driver schedules the work of a Queue. Only MakeRoom and Read may block.
+type Driver interface {
+	// Enqueue adds jobs for a later call of Run, in order.
+	Enqueue(jobs ...Job)
+	// MakeRoom frees space for another snapshot, or returns an error.
+	MakeRoom() error
+	// Save calls write in the background, and then the function that it returns.
+	Save(write func() (commit func()))
+	// Saved calls the server's SnapshotSaved, and passes the result to then.
+	Saved(meta raft.SnapshotMeta, err error, then func(first raft.Index))
+	// Read calls the server's SnapshotData.
+	Read(r raft.SnapshotRead, data []byte, last bool, err error)
+	// Load runs the task on src in the background, closes src, and calls the
+	// server's Loaded.
+	Load(t *server.LoadTask, src io.ReadCloser, size int64)
+}
+
+// ErrNoRoom is the error of MakeRoom that does not stop the server.
+var ErrNoRoom = errors.New("the disk is nearly full")
+
+// Job is a write, or another operation that must keep its place among the writes.
+type Job struct {
+	Write *raft.Write
+	Do    func() error // if Write is nil
+	Stage Stage
+}
+
+// Stage labels the jobs that change files other than by appending to the log, so
+// that a driver can inject crashes there.
+type Stage string
+
+// The stages. Other jobs have none.
+const (
+	Save    Stage = "save"
+	Install Stage = "install"
+	Compact Stage = "compact"
+)
+
+// Queue is the disk of one server. Only one call of Run may be in progress.
+type Queue struct {
+	log      *wal.WAL
+	driver   Driver
+	incoming *wal.SnapshotWriter // the leader's snapshot, while it arrives
+	outgoing *wal.Outgoing       // the snapshot that followers read
+}
+
+// New returns the queue of a log.
+func New(log *wal.WAL, d Driver) *Queue {
+	return &Queue{log: log, driver: d, outgoing: wal.NewOutgoing(log)}
+}
+
+// Submit enqueues the disk effects in the order that the server requires.
+func (q *Queue) Submit(e *server.Effects) {
+	var jobs []Job
+	for _, p := range e.SnapshotParts {
+		jobs = append(jobs, Job{Stage: Install, Do: func() error { return q.receive(p) }})
+	}
+	for i := range e.Writes {
+		jobs = append(jobs, Job{Write: &e.Writes[i]})
+	}
+	for _, r := range e.SnapshotReads {
+		jobs = append(jobs, Job{Do: func() error {
+			data, last, err := q.outgoing.Read(r)
+			q.driver.Read(r, data, last, err)
+			return nil
+		}})
+	}
+	if t := e.Snapshot; t != nil {
+		jobs = append(jobs, Job{Do: func() error { return q.save(t) }})
+	}
+	for _, t := range e.Loads {
+		if t.Source != nil {
+			q.driver.Load(t, io.NopCloser(t.Source), t.Size)
+			continue
+		}
+		jobs = append(jobs, Job{Do: func() error { return q.load(t) }})
+	}
+	if len(jobs) > 0 {
+		q.driver.Enqueue(jobs...)
+	}
+}
+
+// Batch is what one call of Run has appended to the log.
+type Batch struct {
+	Last     raft.WriteID // 0 if there was no write
+	Entries  int
+	Installs bool // a write switches to the leader's snapshot
+}
+
+// Run executes jobs. If they include writes, the driver must then sync the log
+// once and pass Last to the server's Persisted. After an error the state of the
+// disk is unknown, and the server must stop.
+func (q *Queue) Run(jobs []Job) (b Batch, err error) {
+	for _, j := range jobs {
+		if w := j.Write; w != nil {
+			err = q.log.Append(*w)
+			b = Batch{w.ID, b.Entries + len(w.Entries), b.Installs || w.Snapshot != nil}
+		} else {
+			err = j.Do()
+		}
+		if err != nil {
+			return Batch{}, err
+		}
+	}
+	return b, nil
+}
+
+// receive stores a part of the leader's snapshot. The log switches to the
+// snapshot with the raft.Write that follows the last part.
+func (q *Queue) receive(p raft.SnapshotPart) (err error) {
+	if p.Offset == 0 {
+		if q.incoming != nil {
+			q.incoming.Abort()
+		}
+		if err := q.driver.MakeRoom(); err != nil && !errors.Is(err, ErrNoRoom) {
+			return err // without enough room, go on: the leader's snapshot may be smaller
+		}
+		if q.incoming, err = q.log.NewSnapshot(p.Meta); err != nil {
+			return err
+		}
+	}
+	if _, err := q.incoming.Write(p.Data); err != nil || !p.Last {
+		return err
+	}
+	err = q.incoming.Commit()
+	q.incoming = nil
+	return err
+}
+
+// load opens the leader's snapshot, which an earlier write has installed.
+func (q *Queue) load(t *server.LoadTask) error {
+	_, src, err := q.log.OpenSnapshot()
+	if err != nil {
+		return fmt.Errorf("open the leader's snapshot: %w", err)
+	}
+	q.driver.Load(t, src, src.Size())
+	return nil
+}
+
+// save begins a snapshot of the server's own state.
+func (q *Queue) save(t *server.SnapshotTask) error {
+	if err := q.driver.MakeRoom(); errors.Is(err, ErrNoRoom) {
+		q.abandon(t.Meta, err)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	q.driver.Save(func() (commit func()) {
+		w, err := q.log.NewSnapshot(t.Meta)
+		if err == nil {
+			if err = state.SaveView(w, t.View); err != nil {
+				w.Abort()
+			}
+		}
+		return func() {
+			if err == nil {
+				err = w.Commit()
+			}
+			if err != nil {
+				q.abandon(t.Meta, err)
+				return
+			}
+			q.driver.Enqueue(Job{Stage: Save, Do: func() error { return q.use(t.Meta) }})
+		}
+	})
+	return nil
+}
+
+// abandon reports a failed snapshot to the server, which retries later.
+func (q *Queue) abandon(meta raft.SnapshotMeta, err error) {
+	q.driver.Saved(meta, err, func(raft.Index) {})
+}
+
+// use switches the log to a committed snapshot, and then compacts it.
+func (q *Queue) use(meta raft.SnapshotMeta) error {
+	if err := q.log.UseSnapshot(meta); errors.Is(err, wal.ErrOrder) {
+		q.abandon(meta, err) // the leader has sent a newer snapshot meanwhile
+		return nil
+	} else if err != nil {
+		return err
+	}
+	q.outgoing.Rest()
+	q.driver.Saved(meta, nil, func(first raft.Index) {
+		// Earlier in the same burst of events, the server may have accepted a newer
+		// snapshot from the leader. That one is not even in the queue yet.
+		first = min(first, meta.Index+1)
+		q.driver.Enqueue(Job{Stage: Compact, Do: func() error { return q.log.Compact(first) }})
+	})
+	return nil
+}
