@@ -19,6 +19,9 @@ const (
 	faultsEnd   = 25 * time.Second
 )
 
+// bursts are the longest bursts of events, one of which a run draws.
+var bursts = []time.Duration{0, 500 * time.Microsecond, 3 * time.Millisecond, 10 * time.Millisecond}
+
 // Scenario generates a scenario from a seed. It starts a cluster with clients
 // and injects faults for twenty seconds. Then a quorum recovers, and later all
 // servers.
@@ -34,6 +37,9 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 	r := &randomScenario{rand: kernel.Stream(seed, "scenario "+focus.of(seed).String()), focus: focus.of(seed)}
 	r.line("# Random faults of seed %d, aimed at %s.", seed, r.focus)
 	r.line("strict")
+	if d := bursts[kernel.Stream(seed, "bursts "+r.focus.String()).IntN(len(bursts))]; d > 0 {
+		r.line("bursts %v", d)
+	}
 	switch own := kernel.Stream(seed, "calm "+r.focus.String()).IntN(3); {
 	case r.focus == Access:
 		r.access()
@@ -47,6 +53,8 @@ func Scenario(focus Focus, seed uint64) *scenario.Scenario {
 		r.edits()
 	case r.focus == SWIM && own == 0:
 		r.turnover()
+	case r.focus == Raft && kernel.Stream(seed, "overtaken").IntN(16) == 0:
+		r.overtakenSnapshots()
 	default:
 		r.storms(seed)
 	}

@@ -20,7 +20,7 @@ func TestEverySequenceAndKindIsDrawn(t *testing.T) {
 		texts[Focus(f)] = all.String()
 	}
 	for _, word := range []string{
-		"crash", "kill", "isolate", "-> n", "fail=sync", "drift=", "snapshot=", "append=1\n", "loss=", "duplicate=",
+		"bursts ", "crash", "kill", "isolate", "-> n", "fail=sync", "drift=", "snapshot=", "append=1\n", "loss=", "duplicate=",
 		"joins all", "leave", "resign", "any leads", "any votes", "any appends", "any snapshots", "any starts",
 		"restart longest", "mark a-learner-catches-up", "mark a-follower-needs-a-snapshot", "restores snapshot", "uses the configuration", "keys=1 think=5ms", "isolate leader,n", "agents ", "services ", "lookups ", "lockers ",
 		"wipe n", "at=install", "wait 17m", "catalog-register tea", "servers 4 expect=3", "mix=txn", "fire e1", "queries=1", "keys=12", "mix=stale-watch", "clog all -> it", "wait 240s",

@@ -54,3 +54,24 @@ func (r *randomScenario) partsComeTwice(t time.Duration) time.Duration {
 	r.at(t, "heal")
 	return t + r.between(time.Second, 4*time.Second)
 }
+
+// overtakenSnapshots draws a run in which a follower receives the leader's snapshot
+// while it writes its own, again and again. Its disk is slow, so it is always writing
+// one. Then it misses a few entries, and a server that has already compacted them takes
+// over. Now and then, both snapshots complete in one burst of events.
+func (r *randomScenario) overtakenSnapshots() {
+	r.line("bursts 10ms")
+	r.line("servers 3 snapshot=%d", 2+r.rand.IntN(3))
+	r.line("expect voters n1,n2,n3")
+	r.line("disk n3 sync=%dms jitter=5ms", 10+r.rand.IntN(10))
+	r.line("clients 3 via n1,n2 keys=2 think=20ms mix=put:3,get:1")
+	for i := range 50 {
+		r.line("clog n%d -> n3 for 200ms", 1+i%2)
+		r.line("wait %v", r.between(60*time.Millisecond, 120*time.Millisecond))
+		r.line("transfer n%d", 2-i%2)
+		r.line("wait 250ms")
+	}
+	r.line("recover all")
+	r.line("progress")
+	r.line("quiet 30s")
+}

@@ -86,6 +86,7 @@ var table = []verb{
 	{"bounce HOSTS", "kill, and restart at once", shown},
 	{"pause HOSTS [for D] [clock=stands|set]", "as SIGSTOP does; clock=stands: as suspending a machine does; set: ... and then somebody sets its wall clock", shown},
 	{"resume HOSTS", "ends a pause", shown},
+	{"bursts D", "servers handle the events of up to D (at most 10ms) before they act on them, as a loaded agent does; random runs do that", quiet},
 	{"cpu HOSTS cost=D", "each event takes so long", shown},
 	{"clock HOSTS [drift=PPM] [offset=D] [jump=D]", "drift and offset: from the next start on", shown},
 	{"timing HOSTS [multiplier=N] [gossip=N] [reap=D]", "N times the times of Raft, and gossip N times as fast, 1 to 10; reap: gossip forgets who is gone for so long; all from the next start on", shown},

@@ -128,7 +128,7 @@ func (c *conn) refused() {
 		c.unsent(m)
 		c.from.server.Undelivered(c.from.now(), m)
 	}
-	c.from.carryOut()
+	c.from.handled()
 }
 
 // unsent records that a message cannot be sent.
@@ -287,7 +287,7 @@ func (c *conn) lost() {
 	*c = conn{from: c.from, to: c.to, arrives: c.arrives}
 	if c.from.alive() {
 		c.from.server.PeerLost(c.from.now(), c.to.id)
-		c.from.carryOut()
+		c.from.handled()
 	}
 }
 
@@ -318,7 +318,7 @@ func (c *conn) deliver(p *process, f frame) {
 	}
 	w.check.Received(p, from.host, body)
 	p.server.ReceivePeer(p.now(), from.host.id, body)
-	p.carryOut()
+	p.handled()
 }
 
 // encode returns the bytes of a message between servers.

@@ -110,7 +110,7 @@ func (s *storage) sync(batch diskqueue.Batch) {
 		s.proc.host.rehearse(2, "it had confirmed the leader's snapshot")
 	}
 	s.proc.server.Persisted(s.proc.now(), batch.Last)
-	s.proc.carryOut()
+	s.proc.handled()
 }
 
 // fail stops the server. After a failed operation it cannot know what is on the
@@ -118,6 +118,9 @@ func (s *storage) sync(batch diskqueue.Batch) {
 func (s *storage) fail(err error) {
 	s.busy = true // for good
 	h := s.proc.host
+	if errors.Is(err, wal.ErrOrder) {
+		h.world.Fail(ruleGivesUp, []string{h.name}, "%v", err) // no fault of the disk explains this
+	}
 	if h.dead() {
 		s.proc.host.world.after(0, func() {
 			if s.proc.alive() {

@@ -17,6 +17,7 @@
 //	world.go          the queue of events and the loop that runs them
 //	host.go           how a host starts, crashes and gets a new disk
 //	process.go        how an agent's core is driven: events in, effects out
+//	burst.go          several events before the effects are taken
 //	clock.go          clocks that drift, and CPUs that are slow or paused
 //	disk.go           how writes become durable, and where a disk fails
 //	play.go           how the steps are played; verbs.go lists what each one does

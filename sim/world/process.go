@@ -45,6 +45,7 @@ type process struct {
 	nextID   server.RequestID
 	watches  []*watch
 	joining  joining
+	burst    burst
 	tickedAt time.Duration  // the world's time of the last tick
 	ticking  bool           // the core handles a deadline
 	ticks    int            // number of ticks at that time
@@ -216,10 +217,12 @@ func (p *process) later(d time.Duration, do func()) {
 
 // carryOut takes the effects that the core asks for and carries them out:
 // writes, messages, answers. It must be called after every event that the core
-// handled. The checkers see each effect on its way.
+// handled, or through handled after a burst of them. The checkers see each effect
+// on its way.
 func (p *process) carryOut() {
 	w := p.host.world
 	e := p.core.Effects(p.now())
+	p.burst.events = 0
 	if p.server != nil {
 		p.noteChanges(e.Writes)
 		w.check.Wrote(p, &e)
@@ -348,7 +351,7 @@ func (p *process) notStuck() {
 
 func (p *process) undelivered(m server.PeerMessage) {
 	p.server.Undelivered(p.now(), m)
-	p.carryOut()
+	p.handled()
 }
 
 // submit sends a write to the server. done is called once, with the answer.
@@ -366,7 +369,7 @@ func (p *process) ask(done func(server.Answer), do func(server.RequestID)) {
 	p.waiting[id] = done
 	p.turn(func() {
 		do(id)
-		p.carryOut()
+		p.handled()
 	})
 }
 
@@ -387,7 +390,7 @@ func (p *process) read(mode state.ReadMode, done func(server.Answer)) {
 			return
 		}
 		p.server.Barrier(p.now(), id, mode)
-		p.carryOut()
+		p.handled()
 	})
 }
 

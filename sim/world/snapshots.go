@@ -43,7 +43,7 @@ func (s *storage) Saved(meta raft.SnapshotMeta, err error, then func(raft.Index)
 			p.host.happens(hostEvent{kind: scenario.Snapshots, n: uint64(meta.Index)})
 		}
 		then(p.server.SnapshotSaved(p.now(), meta, err))
-		p.carryOut()
+		p.handled()
 	})
 }
 
@@ -65,7 +65,7 @@ func (s *storage) Load(t *server.LoadTask, src io.ReadCloser, size int64) {
 		if old := p.server.Loaded(p.now(), t, v, err); old != nil {
 			old.Abandon()
 		}
-		p.carryOut()
+		p.handled()
 	})
 }
 
@@ -74,6 +74,6 @@ func (s *storage) Read(r raft.SnapshotRead, b []byte, last bool, err error) {
 	p := s.proc
 	p.later(p.host.storage.latency(), func() {
 		p.server.SnapshotData(p.now(), r, b, last, err)
-		p.carryOut()
+		p.handled()
 	})
 }

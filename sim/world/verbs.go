@@ -114,6 +114,7 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"progress": (*player).progressStep,
 	"recover":  (*player).recover,
 	"quiet":    (*player).quiet,
+	"bursts":   (*player).bursts,
 	"strict":   (*player).strict,
 	"overlook": (*player).overlook,
 

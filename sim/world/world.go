@@ -53,6 +53,8 @@ type world struct {
 	until     time.Duration // the run ends at this time; 0: with its steps
 	most      int           // the run ends after so many events; 0: no limit
 
+	longestBurst time.Duration // 0: effects are taken after each event
+
 	expelled  []string      // nodes that were deregistered from the catalog
 	disturbed time.Duration // when a fault last struck or had an effect
 	quietFor  time.Duration // of the step "quiet" that is judging; 0: none is
