@@ -2,13 +2,13 @@ package api
 
 import (
 	"context"
-	"reflect"
 	"runtime"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"praetor/internal/driver/blocking"
 	"praetor/internal/radix"
 	"praetor/internal/state"
 )
@@ -94,56 +94,41 @@ func discovers(path string) bool {
 // state of the cluster at some moment since the request, so the answer is
 // linearizable.
 func (a *API) block(c *call, eval evaluate) (any, uint64, error) {
-	asked := c.q.number("index")
-	view := a.cfg.Store.View()
-	// An index that is larger than any here comes from before the cluster was
-	// set up anew. Such a client gets the present state at once.
-	if asked == 0 || beyond(asked, view) && !a.behind(c, asked) {
+	q := blocking.Query{Index: c.q.number("index")}
+	if !a.waits(c, &q) {
 		value, index := eval(a.cfg.Store.View(), nil)
 		return value, index, nil
 	}
 	var value any
 	var index uint64
-	var known, news bool // known: the client has value. news: it does not.
+	var changed bool
 	var w *watch
 	defer func() { w.stop() }()
 	err := a.await(c, func() (<-chan struct{}, bool) {
 		w.stop()
 		w = newWatch(&a.waker)
-		before, who := value, c.who
-		value, index = eval(a.cfg.Store.View(), w.waiter)
+		view, who := a.cfg.Store.View(), c.who
+		value, index = eval(view, w.waiter)
 		_, refused := value.(refusal)
-		newer := index > asked || known && !sameRules(who, c.who)
-		news = refused || newer && !(known && reflect.DeepEqual(before, value)) // a filter may hide the change
-		known = true
-		return w.changed, news
+		changed = refused || q.Changed(view, value, index, !sameRules(who, c.who))
+		return w.changed, changed
 	})
-	if err == nil && !news {
+	if err == nil && !changed {
 		value, index = eval(a.cfg.Store.View(), nil) // the same answer may have a newer index now
 	}
 	return value, index, err
 }
 
-// beyond reports whether an index is larger than any that the view could answer
-// with. An empty cluster answers with 1.
-func beyond(index uint64, v *state.View) bool { return index > max(v.Shown(), 1) }
-
-// behindTimeout limits how long we ask the leader whether this server is
-// behind. The time comes on top of ?wait, and clients give up soon after ?wait.
-const behindTimeout = 200 * time.Millisecond
-
-// behind reports whether this server may still reach an index that is beyond
-// its state. A stale read has no barrier, so the client's index may come from a
-// server that was a moment ahead of this one. Answering at once would show the
-// client an older state than it has already seen. The leader knows whether the
-// index exists. While there is no leader, the client waits.
-func (a *API) behind(c *call, index uint64) bool {
-	if c.mode != state.Stale {
-		return false
+// waits reports whether a query must wait for a change.
+func (a *API) waits(c *call, q *blocking.Query) bool {
+	action := q.Begin(c.mode, a.cfg.Store.View())
+	if action == blocking.AskLeader {
+		ctx, cancel := context.WithTimeout(c.r.Context(), blocking.LeaderTimeout)
+		defer cancel()
+		err := a.cfg.Store.Barrier(ctx, state.Default)
+		action = q.Confirmed(err, a.cfg.Store.View())
 	}
-	ctx, cancel := context.WithTimeout(c.r.Context(), behindTimeout)
-	defer cancel()
-	return a.cfg.Store.Barrier(ctx, state.Default) != nil || !beyond(index, a.cfg.Store.View())
+	return action == blocking.Wait
 }
 
 // await is the wait of a blocking query. It calls look, and calls it again

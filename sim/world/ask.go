@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
-	"time"
 
 	"praetor/internal/agent/services/local"
+	"praetor/internal/driver/blocking"
 	"praetor/internal/radix"
 	"praetor/internal/server"
 	"praetor/internal/state"
@@ -138,33 +139,51 @@ func outcomeOf(kind history.Kind, a server.Answer) history.Outcome {
 	return history.Unknown
 }
 
-// watch is a read that waits for a change: a blocking query. It is the
-// counterpart of package api's read.go.
+// watch is a read that waits for a change: a blocking query. Package blocking
+// decides when it ends, as it does in api/read.go.
 type watch struct {
 	op     *history.Op
 	proc   *process
 	waiter *radix.Waiter
 	seen   uint64 // the index of the View that was evaluated last
-	end    time.Duration
+	query  blocking.Query
+	over   bool
 	done   func(*history.Op)
 }
 
 // watch evaluates a read on the newest View and, if it is to wait for a change,
-// again whenever what was read has changed, until its index is past the one
-// that is named or the time is over.
+// again whenever what was read has changed.
 func (p *process) watch(op *history.Op, done func(*history.Op)) {
-	t := &watch{op: op, proc: p, end: p.host.world.now + op.Wait, done: done}
-	if view := p.server.View(); op.Past == 0 || op.Past > max(view.Shown(), 1) {
-		t.answer(t.evaluate(view))
-		return
-	}
-	p.later(op.Wait, func() {
-		if t.waiter != nil {
+	t := &watch{op: op, proc: p, query: blocking.Query{Index: op.Past}, done: done}
+	p.watches = append(p.watches, t)
+	t.do(t.query.Begin(op.Mode, p.server.View()))
+}
+
+// do performs an action of the query.
+func (t *watch) do(action blocking.Action) {
+	p := t.proc
+	respond := func() {
+		if !t.over {
 			t.answer(t.evaluate(p.server.View()))
 		}
-	})
-	p.watches = append(p.watches, t)
-	t.look()
+	}
+	switch action {
+	case blocking.Respond:
+		respond()
+	case blocking.Wait:
+		p.later(t.op.Wait, respond)
+		t.look()
+	case blocking.AskLeader:
+		asking := true
+		confirmed := func(a server.Answer) {
+			if asking && p.alive() {
+				asking = false
+				t.do(t.query.Confirmed(a.Err, p.server.View()))
+			}
+		}
+		p.later(blocking.LeaderTimeout, func() { confirmed(server.Answer{Err: errTimeout}) })
+		p.later(0, func() { p.read(state.Default, confirmed) })
+	}
 }
 
 // look evaluates, and then answers or waits.
@@ -174,14 +193,15 @@ func (t *watch) look() {
 		p.host.world.check.Watches.Wakes(t.op, p, t.seen)
 		p.later(0, t.wake)
 	})
-	if found, index := t.evaluate(p.server.View()); index > t.op.Past {
+	view := p.server.View()
+	if found, index := t.evaluate(view); t.query.Changed(view, found, index, false) {
 		t.answer(found, index)
 	}
 }
 
 // wake looks again after what was read has changed.
 func (t *watch) wake() {
-	if t.waiter == nil {
+	if t.over {
 		return // it was answered meanwhile
 	}
 	t.waiter.Stop()
@@ -223,11 +243,7 @@ func rowOf(e *kv.Entry) history.Row {
 // answer ends the read. As in the API, an index is never 0.
 func (t *watch) answer(list []history.Row, index uint64) {
 	p := t.proc
-	if t.waiter != nil {
-		t.waiter.Stop()
-		t.waiter = nil
-		p.unwatch(t)
-	}
+	t.stop()
 	w := p.host.world
 	age := p.server.LastContact(p.now())
 	if w.sabotage.young {
@@ -239,23 +255,19 @@ func (t *watch) answer(list []history.Row, index uint64) {
 
 // hangUp ends the reads that wait, as the process ends.
 func (p *process) hangUp() {
-	watches := p.watches
-	p.watches = nil
-	for _, t := range watches {
-		t.waiter.Stop()
-		t.waiter = nil
+	for len(p.watches) > 0 {
+		t := p.watches[0]
+		t.stop()
 		p.host.world.answered(t.op, p.host, history.Reply{Outcome: history.Refused, Err: errCrashed}, t.done)
 	}
 }
 
-// unwatch forgets a read that has been answered.
-func (p *process) unwatch(t *watch) {
-	for i, other := range p.watches {
-		if other == t {
-			p.watches = append(p.watches[:i], p.watches[i+1:]...)
-			return
-		}
+// stop ends the wait.
+func (t *watch) stop() {
+	if t.over = true; t.waiter != nil {
+		t.waiter.Stop()
 	}
+	t.proc.watches = slices.DeleteFunc(t.proc.watches, func(other *watch) bool { return other == t })
 }
 
 // readPair reads a pair from a view, as the API does, and returns it as one
