@@ -12,6 +12,7 @@ import (
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/transport"
+	"praetor/internal/driver/join"
 	"praetor/internal/roster"
 	"praetor/internal/wan"
 	"praetor/swim"
@@ -23,20 +24,12 @@ const (
 	fileWAN = "gossip-wan.json"
 )
 
-// serverJoins is how many members a server joins through. For a client, one is
-// enough. There are only a few servers, and they must find each other at once.
-const serverJoins = 8
-
 // joining says how the agent finds the members of a pool.
 func (a *Agent) joining(file string, port int, targets []string) gossip.Join {
-	j := gossip.Join{
-		Targets: targets, Port: port, File: a.data.file(file), Enough: 1,
+	return gossip.Join{
+		Targets: targets, Port: port, File: a.data.file(file), Enough: join.Enough(a.cfg.Server.Enabled),
 		Every: a.cfg.Join.Interval, Attempts: a.cfg.Join.Max, Rejoin: a.cfg.Join.Rejoin, Rand: a.opts.Rand,
 	}
-	if a.cfg.Server.Enabled {
-		j.Enough = serverJoins
-	}
-	return j
 }
 
 // newLAN makes the agent a member of its datacenter's pool.

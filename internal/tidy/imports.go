@@ -32,7 +32,7 @@ func readLayers(text string) map[string]int {
 // cores are the packages that are deterministic step functions or made for
 // such. What is beneath their folders is not, unless it is listed.
 var cores = []string{
-	"raft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/acl", "internal/hcl", "internal/spelling", "internal/server", "internal/roster", "internal/wan", "internal/driver/blocking", "internal/radix", "internal/wire", "internal/steps", "internal/agent/services/local", "sim/disk",
+	"raft", "swim", "swim/coordinate", "swim/keyring", "kv", "catalog", "internal/state", "internal/acl", "internal/hcl", "internal/spelling", "internal/server", "internal/roster", "internal/wan", "internal/driver/blocking", "internal/driver/join", "internal/radix", "internal/wire", "internal/steps", "internal/agent/services/local", "sim/disk",
 }
 
 func isCore(dir string) bool { return slices.Contains(cores, dir) }

@@ -20,6 +20,7 @@
 //	burst.go          several events before the effects are taken
 //	clock.go          clocks that drift, and CPUs that are slow or paused
 //	disk.go           how writes become durable, and where a disk fails
+//	joining.go        how an agent finds the other members
 //	play.go           how the steps are played; verbs.go lists what each one does
 //	triggers.go       steps that wait for an event: "when n2 leads: ..."
 //

@@ -2,41 +2,36 @@ package world
 
 import (
 	"encoding/json"
+	"net/netip"
 	"slices"
 	"time"
 
 	"praetor/catalog"
 	"praetor/internal/agent/services/local"
-	"praetor/internal/roster"
+	"praetor/internal/driver/join"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/swim"
 )
 
-// joining finds the other members when an agent starts, as the real agent does.
-// It asks the hosts of its configuration, and those that it knew before its
-// restart, a few at once. If none of them answers, it waits and starts again.
-// Later it still asks configured hosts that are not members yet.
+// joining drives package join when an agent starts. It asks the hosts of its
+// configuration, and those that it knew before its restart.
+//
+// A strict run paces the requests as the agent does. Other runs ask all targets
+// without a stagger, so that their clusters form at once.
 type joining struct {
-	targets  []*host
-	asked    int // of the targets, in this round
-	ended    int // of those asked: it is known what came of it
-	answered int // of those
-	wait     time.Duration
-	due      bool // next is about to be called
-	done     bool
+	targets []*host
+	round   join.Round
+	failed  bool // a request of this round
+	wait    time.Duration
+	calls   int  // of next; a stagger is void after a later call
+	resting bool // between rounds, or after the last
 }
 
-// The waits between rounds, of the real agent.
-const (
-	joinFirst = 500 * time.Millisecond
-	joinLast  = 30 * time.Second
-)
+// joinLast is the agent's default for the longest wait between rounds.
+const joinLast = 30 * time.Second
 
-// joinAtOnce is how many the real agent asks at once.
-const joinAtOnce = 8
-
-// begin asks the first host.
+// begin starts the first round.
 func (j *joining) begin(p *process) {
 	j.targets = slices.Clone(p.host.spec.joins)
 	for _, h := range p.host.known {
@@ -44,41 +39,57 @@ func (j *joining) begin(p *process) {
 			j.targets = append(j.targets, h)
 		}
 	}
+	j.startRound(p)
+}
+
+func (j *joining) startRound(p *process) {
+	j.round, j.failed, j.resting = join.Round{Targets: len(j.targets), Enough: len(j.targets)}, false, false
+	if p.host.world.check.IsStrict() {
+		j.round.Enough = join.Enough(p.server != nil)
+	}
 	j.next(p)
 }
 
-// next asks the next hosts.
+// next asks the next hosts, or ends the round.
 func (j *joining) next(p *process) {
-	j.due = false
-	for j.asked < len(j.targets) && j.asked-j.ended < joinAtOnce {
-		p.core.Join(p.now(), j.targets[j.asked].gossip)
-		j.asked++
+	if j.resting {
+		return
 	}
-	if j.answered == len(j.targets) && p.server != nil {
+	j.calls++
+	for i, ok := j.round.Next(); ok; i, ok = j.round.Next() {
+		p.core.Join(p.now(), j.targets[i].gossip)
+		if call := j.calls; p.host.world.check.IsStrict() {
+			p.later(join.Stagger, func() {
+				if j.calls == call && !j.resting {
+					j.next(p)
+					p.carryOut()
+				}
+			})
+			break
+		}
+	}
+	if j.resting = j.round.Done(); !j.resting {
+		return
+	}
+	if !j.failed && p.server != nil {
 		p.server.ReleaseBootstrap(p.now())
 	}
-	switch {
-	case j.ended < len(j.targets):
-		// the round goes on
-	case j.answered > 0 || len(j.targets) == 0:
-		j.done = true
+	if j.round.Joined > 0 || !j.failed {
 		p.later(joinLast, func() { j.mend(p) })
-	default:
-		j.wait = min(max(2*j.wait, joinFirst), joinLast)
-		j.asked, j.ended = 0, 0
-		j.due = true
-		p.later(j.wait, func() { j.next(p); p.carryOut() })
+		return
 	}
+	j.wait = join.Backoff(j.wait, joinLast)
+	p.later(j.wait, func() { j.startRound(p); p.carryOut() })
 }
 
-// mend regularly asks the configured hosts that are not members. Agents that
-// started while the network was cut may have formed two groups that do not know
-// each other. A host may also have moved to another address.
+// mend regularly asks the configured hosts that are missing from the members.
 func (j *joining) mend(p *process) {
+	var addrs []netip.AddrPort
 	for _, h := range p.host.spec.joins {
-		if m, known := p.core.Member(h.name); !known || m.Addr != h.gossip {
-			p.core.Join(p.now(), h.gossip)
-		}
+		addrs = append(addrs, h.gossip)
+	}
+	for _, a := range join.Missing(p.core.Members(), addrs, nil) {
+		p.core.Join(p.now(), a)
 	}
 	p.carryOut()
 	p.later(joinLast, func() { j.mend(p) })
@@ -86,30 +97,23 @@ func (j *joining) mend(p *process) {
 
 // take handles the results of joins.
 func (j *joining) take(p *process, results []swim.JoinResult) {
-	if j.done || len(results) == 0 {
+	if j.resting || len(results) == 0 {
 		return // they mend, or a scenario asked for them
 	}
 	for _, r := range results {
-		if j.ended = min(j.ended+1, j.asked); r.Err == nil {
-			j.answered++
-		}
+		j.round.Ended(r.Err == nil)
+		j.failed = j.failed || r.Err != nil
 	}
-	if !j.due {
-		j.due = true
-		p.later(0, func() { j.next(p); p.carryOut() })
-	}
+	p.later(0, func() { j.next(p); p.carryOut() })
 }
 
 // remember saves on the host which other hosts the agent sees alive, for its next
 // start. If it sees none, the host keeps the old list.
 func (p *process) remember(ms []swim.Member) {
 	var known []*host
-	for _, first := range []bool{true, false} { // servers first, as the real agent does
-		for _, m := range ms {
-			h := p.host.world.hostAt(m.Addr.Addr())
-			if h != nil && h != p.host && m.State == swim.Alive && first == roster.AgentOf(m).Server {
-				known = append(known, h)
-			}
+	for _, addr := range join.Known(ms, p.host.name) {
+		if h := p.host.world.hostAt(addr.Addr()); h != nil && h != p.host {
+			known = append(known, h)
 		}
 	}
 	if len(known) > 0 {

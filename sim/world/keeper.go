@@ -22,7 +22,7 @@ import (
 
 // keeper manages the services and checks of one agent while it runs. It drives
 // the core that decides what to do, and makes the calls that bring the catalog up
-// to date. The keeper in package agent does the same for the real agent.
+// to date. The Registry in internal/agent/services does the same for the real agent.
 type keeper struct {
 	proc    *process
 	state   *local.State

@@ -1,12 +1,10 @@
 package gossip
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/fnv"
 	"net"
 	"net/netip"
 	"os"
@@ -17,7 +15,7 @@ import (
 
 	"praetor/internal/agent/durable"
 	"praetor/internal/agent/loop"
-	"praetor/internal/roster"
+	"praetor/internal/driver/join"
 	"praetor/swim"
 )
 
@@ -43,40 +41,6 @@ func (k known) write(path string) error {
 	return durable.Replace(path, b)
 }
 
-// maxKnown is how many members are remembered.
-const maxKnown = 64
-
-// knownOf selects the members to remember: live ones, servers first. Each agent
-// selects different ones, so that they do not all ask the same members after a
-// power failure.
-func knownOf(ms []swim.Member, self string) (k known) {
-	var servers, clients []swim.Member
-	for _, m := range ms {
-		switch {
-		case m.Name == self || m.State != swim.Alive:
-		case roster.AgentOf(m).Server:
-			servers = append(servers, m)
-		default:
-			clients = append(clients, m)
-		}
-	}
-	for _, group := range [][]swim.Member{servers, clients} {
-		slices.SortFunc(group, func(a, b swim.Member) int { return cmp.Compare(pairHash(self, a.Name), pairHash(self, b.Name)) })
-		for _, m := range group[:min(len(group), maxKnown-len(k.Addrs))] {
-			k.Addrs = append(k.Addrs, m.Addr)
-		}
-	}
-	return k
-}
-
-// pairHash returns a number for a pair of members. It is always the same for
-// the same pair, and looks random when pairs are compared.
-func pairHash(self, other string) uint64 {
-	h := fnv.New64a()
-	h.Write([]byte(self + "\x00" + other))
-	return h.Sum64()
-}
-
 // rememberMembers keeps the file of known members up to date until ctx ends.
 func (p *Pool) rememberMembers(ctx context.Context) {
 	var last known
@@ -89,7 +53,7 @@ func (p *Pool) rememberMembers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		k := knownOf(p.Members(), p.self.Name)
+		k := known{Addrs: join.Known(p.Members(), p.self.Name)}
 		if len(k.Addrs) == 0 || slices.Equal(k.Addrs, last.Addrs) {
 			continue // without other members, the old file is more useful than an empty one
 		}
@@ -113,10 +77,7 @@ func (p *Pool) remember(k known) error {
 	return k.write(p.join.File)
 }
 
-const (
-	joinFirst   = 500 * time.Millisecond // the first wait between attempts; short, because agents are often started together
-	joinTimeout = 10 * time.Second       // for one member, or for one DNS lookup
-)
+const joinTimeout = 10 * time.Second // for one member, or for one DNS lookup
 
 // randomNear returns a random time near d. Without it, agents that were started
 // together would ask at the same moment again and again.
@@ -144,7 +105,7 @@ func (p *Pool) targets() []string {
 // are none. The error says why it gave up.
 func (p *Pool) JoinGroup(ctx context.Context, asked func()) error {
 	targets := p.targets()
-	wait := joinFirst
+	var wait time.Duration
 	for attempt := 1; len(targets) > 0; attempt++ {
 		n, err := p.joinAny(ctx, targets)
 		if err == nil {
@@ -167,6 +128,7 @@ func (p *Pool) JoinGroup(ctx context.Context, asked func()) error {
 		if p.join.Attempts > 0 && attempt >= p.join.Attempts {
 			return fmt.Errorf("join: gave up after %d attempts: %w", attempt, err)
 		}
+		wait = join.Backoff(wait, p.join.Every)
 		pause := p.randomNear(wait)
 		p.log.Warn(what, "in", pause.Round(time.Millisecond), "error", err)
 		select {
@@ -174,7 +136,6 @@ func (p *Pool) JoinGroup(ctx context.Context, asked func()) error {
 		case <-ctx.Done():
 			return nil
 		}
-		wait = min(2*wait, p.join.Every)
 	}
 	asked()
 	return nil
@@ -216,35 +177,16 @@ func (p *Pool) rejoinSplitGroups(ctx context.Context, before []string) {
 	}
 }
 
-// missing returns some of the targets' addresses at which no member is known,
-// or only one that has left. An address of a failed member is not missing,
-// because gossip itself tries to reach that member.
+// missing returns some of the targets' addresses that join.Missing selects.
 func (p *Pool) missing(ctx context.Context, targets []string, other map[netip.AddrPort]bool) (list []netip.AddrPort) {
-	gone := map[netip.AddrPort]bool{} // by address: whether all its members have left
-	for _, m := range p.Members() {
-		was, known := gone[m.Addr]
-		gone[m.Addr] = m.State.Gone() && (was || !known)
-	}
 	for _, t := range targets {
 		addrs, _ := p.resolve(ctx, t)
-		for _, a := range addrs {
-			if left, known := gone[a]; left || !known && !other[a] {
-				list = append(list, a)
-			}
-		}
+		list = append(list, addrs...)
 	}
+	list = join.Missing(p.Members(), list, other)
 	p.join.Rand.NewRand().Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	return list[:min(len(list), joinAtOnce)]
+	return list[:min(len(list), join.AtOnce)]
 }
-
-const (
-	// joinAtOnce is how many targets are asked at the same time.
-	joinAtOnce = 8
-	// joinStagger is how long to wait for an answer before the next target is
-	// asked as well. If only one of 64 known members can be reached, the agent
-	// finds it within two minutes.
-	joinStagger = time.Second
-)
 
 // joinAny asks one target after the other, until enough have let this agent in.
 // It returns how many did, and the errors of the others.
@@ -253,27 +195,23 @@ func (p *Pool) joinAny(ctx context.Context, targets []string) (n int, err error)
 	defer cancel()
 	answers := make(chan error, len(targets))
 	var errs []error
-	for next, open := 0, 0; n < p.join.Enough && (next < len(targets) || open > 0); {
+	round := join.Round{Targets: len(targets), Enough: p.join.Enough}
+	for !round.Done() {
 		var stagger <-chan time.Time
-		if next < len(targets) && open < joinAtOnce {
-			t := targets[next]
-			next, open = next+1, open+1
-			go func() { answers <- p.joinOne(ctx, t) }()
-			stagger = time.After(joinStagger)
+		if i, ok := round.Next(); ok {
+			go func() { answers <- p.joinOne(ctx, targets[i]) }()
+			stagger = time.After(join.Stagger)
 		}
 		select {
 		case err := <-answers:
-			open--
-			switch {
-			case err == nil:
-				n++
-			case !errors.Is(err, errItself):
+			round.Ended(err == nil)
+			if !errors.Is(err, errItself) {
 				errs = append(errs, err)
 			}
 		case <-stagger:
 		}
 	}
-	return n, errors.Join(errs...)
+	return round.Joined, errors.Join(errs...)
 }
 
 // errItself says that a target is this agent itself. That is common: the

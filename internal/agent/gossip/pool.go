@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/loop"
+	"praetor/internal/driver/join"
 	"praetor/internal/entropy"
 	"praetor/swim"
 	"praetor/swim/coordinate"
@@ -247,8 +248,7 @@ func (p *Pool) streamReply(id swim.StreamID, b []byte, err error) {
 // that the agent has left.
 func (p *Pool) Leave(ctx context.Context) error {
 	if p.join.File != "" {
-		k := knownOf(p.Members(), p.self.Name)
-		k.Left = true
+		k := known{Left: true, Addrs: join.Known(p.Members(), p.self.Name)}
 		if err := p.remember(k); err != nil {
 			p.log.Warn("agent: cannot remember to have left", "error", err)
 		}
