@@ -30,6 +30,7 @@ type withdrawal struct {
 	again   time.Duration // when the next command may be sent
 	target  raft.NodeID   // the server that it removes; "": it asks for the Health
 	command *write        // the command under way, or nil
+	config  raft.Index    // of this server's configuration when command was sent
 	answer  Answer        // the answer to command
 	why     error         // why the last command failed
 }
@@ -73,7 +74,7 @@ func (s *Server) withdraw(now time.Duration) {
 		w := s.leaving
 		answered := w.command != nil && w.command.stage == done
 		switch {
-		case s.alone() || answered && s.isRemoved(now, w):
+		case s.alone() || answered && s.isRemoved(now, w) && !s.readmitted(w):
 			s.endWithdrawal(state.Result{OK: true})
 		case now >= w.due:
 			s.endWithdrawal(state.Result{Err: fmt.Sprintf("%s cannot leave now, and goes on: %v", s.cfg.Name, w.why)})
@@ -88,6 +89,7 @@ func (s *Server) withdraw(now time.Duration) {
 				cmd = RemovePeerCommand(w.target, "")
 			}
 			w.command = &write{internal: &w.answer, askAny: true, cmd: cmd, deadline: now + s.cfg.HoldTimeout}
+			w.config = s.raft.ConfigIndex()
 			s.admit(now, w.command)
 		}
 	}
@@ -131,6 +133,13 @@ func (s *Server) isRemoved(now time.Duration, w *withdrawal) bool {
 	}
 	w.again = now + retryInterval
 	return false
+}
+
+// readmitted reports whether a configuration with this server as a voter has arrived
+// since the command was sent. A delayed response may then be out of date: a new leader
+// adds every live server again.
+func (s *Server) readmitted(w *withdrawal) bool {
+	return s.raft.ConfigIndex() > w.config && slices.ContainsFunc(s.raft.Config().Voters, func(p raft.Peer) bool { return p.ID == s.cfg.ID })
 }
 
 // nextToRemove returns the next server to remove, so that this server can leave in

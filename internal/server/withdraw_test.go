@@ -137,3 +137,19 @@ func TestServerStaysWhileItsRemovalIsNotCommitted(t *testing.T) {
 		t.Error("it may leave")
 	}
 }
+
+// The leader reported that this server is out, but the response was delayed, and the
+// server has become a voter again meanwhile.
+func TestWithdrawalIgnoresAResponseOlderThanItsReadmission(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	g.leader()
+	g.step(time.Second)
+	f := g.follower()
+	f.leaving = &withdrawal{
+		due: g.now + LeavePatience, config: f.raft.ConfigIndex() - 1, command: &write{stage: done},
+		answer: Answer{Result: state.Result{OK: true, Data: appendHealth(nil, Health{})}},
+	}
+	if f.withdraw(g.now); f.leaving == nil || f.leaving.command == nil {
+		t.Error("a voter ends its withdrawal instead of asking again")
+	}
+}
