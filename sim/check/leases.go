@@ -35,7 +35,15 @@ type lease struct {
 	acked      map[raft.NodeID]time.Duration // as a leader: when the newest heartbeat was sent that each has answered
 	handedOver bool
 	stands     time.Duration // as a follower: until when it stands by its leader
-	begged     raft.NodeID   // who has just asked for a vote within that time
+	begged     voteRequest   // that has just arrived within that time
+}
+
+// voteRequest identifies a request for a vote. A response to an earlier request of the
+// same candidate may leave in the same burst, because a vote waits for the disk.
+type voteRequest struct {
+	from raft.NodeID
+	term raft.Term
+	pre  bool
 }
 
 func (c *leases) of(a Agent, term raft.Term) *lease {
@@ -53,7 +61,7 @@ func (c *leases) Received(a Agent, _ Host, body server.PeerBody) {
 		return
 	}
 	l := c.of(a, st.Term)
-	l.begged = ""
+	l.begged = voteRequest{}
 	switch b := m.Body.(type) {
 	case raft.HeartbeatAck:
 		if m.Term == st.Term {
@@ -65,7 +73,7 @@ func (c *leases) Received(a Agent, _ Host, body server.PeerBody) {
 		}
 	case raft.VoteRequest:
 		if !b.Transfer && a.Now() < l.stands && st.Leader != "" {
-			l.begged = m.From
+			l.begged = voteRequest{m.From, m.Term, b.Pre}
 		}
 	}
 }
@@ -84,7 +92,7 @@ func (c *leases) Sends(a Agent, m server.PeerMessage) {
 			c.Fail(ruleStandsBy, on(a.Host()), "%s asks for pre-votes %v after a heartbeat", a.Host().Name(), a.Now()-l.stands+promised)
 		}
 	case raft.VoteResponse:
-		if b.Granted && l.begged != "" && l.begged == m.To {
+		if b.Granted && l.begged == (voteRequest{m.To, m.Body.Raft.Term, b.Pre}) {
 			c.Fail(ruleStandsBy, []string{a.Host().Name(), string(m.To)}, "%s grants %s a vote, though it has just heard its leader", a.Host().Name(), m.To)
 		}
 	}
@@ -93,7 +101,7 @@ func (c *leases) Sends(a Agent, m server.PeerMessage) {
 // After checks that a leader's lease ends in time.
 func (c *leases) After(a Agent, st *server.Status) {
 	l := c.of(a, st.Term)
-	if l.begged = ""; !a.Server().Current(a.Now()) {
+	if l.begged = (voteRequest{}); !a.Server().Current(a.Now()) {
 		return
 	}
 	var room [8]time.Duration

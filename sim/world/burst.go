@@ -23,7 +23,8 @@ const (
 //	effects                           ^          ^                 ^
 //
 // A burst ends after a random time, or with a tick, as in the agent. It also ends
-// with a gossip message, because the checkers match each to the packets it causes.
+// with a gossip message, because the checkers match each to the packets it causes,
+// and with a loaded state.
 type burst struct {
 	rand   *rand.Rand
 	events int           // handled since effects were last taken

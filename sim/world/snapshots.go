@@ -65,7 +65,7 @@ func (s *storage) Load(t *server.LoadTask, src io.ReadCloser, size int64) {
 		if old := p.server.Loaded(p.now(), t, v, err); old != nil {
 			old.Abandon()
 		}
-		p.handled()
+		p.carryOut() // Loaded has published a View, which the checkers must see before any reader does
 	})
 }
 

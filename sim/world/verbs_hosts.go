@@ -231,6 +231,10 @@ const restoreRetry = 50 * time.Millisecond
 
 // restore lets an operator restore a backup with some keys.
 func (p *player) restore(st scenario.Step) error {
+	if st.Named["via"] == "" && len(p.liveIn(p.group)) == 0 {
+		p.say("operator", "cannot restore a backup: no server runs")
+		return nil
+	}
 	via, err := p.via(st)
 	if via == nil || err != nil {
 		return err

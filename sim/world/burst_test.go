@@ -1,0 +1,38 @@
+package world
+
+import (
+	"testing"
+
+	"praetor/sim/scenario"
+)
+
+// A snapshot replaces the state of a server and wakes its blocking queries. The
+// checkers must know of the snapshot by then, whatever the length of the burst.
+func TestASnapshotWakesWatchesDuringBursts(t *testing.T) {
+	s, err := scenario.Parse("bursts", `bursts 10ms
+servers 3 snapshot=10
+expect voters n1,n2,n3
+transfer n1
+expect leader n1
+put quiet 1
+wait 1s
+get quiet mode=stale via n3
+get quiet mode=stale index=last wait=20s via n3 nowait=1 outcome=any
+isolate n3
+clients 2 via n1 think=50ms mix=put:1
+wait 3s
+heal
+wait 5s`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(8) {
+		if r, err := Play(s, Options{Seed: seed + 1}); err != nil || r.Failure != nil {
+			t.Errorf("%v %v", err, r.Failure)
+		}
+	}
+}
+
+func TestARestoreWithoutAServerDoesNothing(t *testing.T) {
+	holds(t, three+"kill all\nrestore a\n")
+}
