@@ -1,0 +1,202 @@
+package faulttest
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// propagation bounds how long a change takes to reach stale reads and caches.
+const propagation = 5 * time.Second
+
+// registerInstances registers three instances of a service on nodes without agents:
+//
+//	node  address    rack  tags  port  check
+//	1     192.0.2.1  a     x y   1     passing
+//	2     192.0.2.2  a     x     2     warning
+//	3     192.0.2.3  b     y     3     critical
+func (u *user) registerInstances(service string) {
+	for i, status := range []string{"passing", "warning", "critical"} {
+		u.put("catalog/register", object{
+			"Node": fmt.Sprint(service, i+1), "Address": fmt.Sprint("192.0.2.", i+1), "NodeMeta": object{"rack": "aab"[i : i+1], "of": service},
+			"Service": object{"Service": service, "Port": i + 1, "Tags": [][]string{{"x", "y"}, {"x"}, {"y"}}[i],
+				"Meta": object{"n": fmt.Sprint(i + 1)}, "Weights": object{"Passing": 5, "Warning": 2}},
+			"Checks": []object{{"CheckID": "c", "ServiceID": service, "Status": status}},
+		})
+	}
+}
+
+func (u *user) setCheck(node, service, status string) {
+	u.put("catalog/register", object{"Node": node, "Address": "192.0.2.99", "SkipNodeUpdate": true,
+		"Check": object{"CheckID": "c", "ServiceID": service, "Status": status}})
+}
+
+func externalNodes(u *user) {
+	s := u.name("db")
+	u.registerInstances(s)
+	reads := shuffled(u.rng, []func(){
+		func() { u.get("catalog/service/"+s+"?tag=x&tag=Y").has("*.ServicePort", 1) },
+		func() { u.get("catalog/service/"+s+"?node-meta=rack:a").has("*.ServiceMeta.n", 1, 2) },
+		func() { u.get("catalog/service/"+s+"?filter=ServicePort!=2").has("*.Node", s+"1", s+"3") },
+		func() { u.get("catalog/services?node-meta=of:"+s+"&node-meta=rack:b").has("@", s).has("*.*", "y") },
+		func() { u.get("catalog/nodes?node-meta=of:"+s+"&node-meta=rack:a").has("*.Node", s+"1", s+"2") },
+		func() { u.get("catalog/node/"+s+"2").has("Services.*.Port", 2).has("Node.Address", "192.0.2.2") },
+		func() { u.get("catalog/node-services/"+s+"3").has("Services.*.Weights.Warning", 2) },
+		func() { u.get("health/service/"+s+"?passing").has("*.Service.Port", 1) },
+		func() {
+			u.get("health/service/"+s+"?passing=false&tag=y").has("*.Checks.*.Status", "passing", "critical")
+		},
+		func() { u.get("health/service/"+s+"?tag=x&tag=y&node-meta=rack:a").has("*.Service.Port", 1) },
+		func() { u.get("health/checks/"+s+"?node-meta=rack:b").has("*.Status", "critical") },
+		func() { u.get("health/state/warning?node-meta=of:"+s).has("*.Node", s+"2") },
+		func() { u.get("health/state/any?filter=ServiceName==`"+s+"`").has("#", 3) },
+		func() { u.get("health/node/"+s+"1").has("*.ServiceName", s) },
+	})
+	for _, read := range reads[:7] {
+		read()
+	}
+	u.eventually(propagation, func() {
+		u.dig(s+".service", dns.TypeA).is("192.0.2.1, 192.0.2.2")
+		u.dig("y."+s+".service", dns.TypeSRV).is(fmt.Sprintf("1 5 1 %s1.node.%s.consul.", s, u.dc.name))
+		u.dig(s+"3.node", dns.TypeA).is("192.0.2.3")
+	})
+	u.watch("health/service/"+s+"?passing", func() { u.setCheck(s+"3", s, "passing") }).has("*.Node.Address", "192.0.2.1", "192.0.2.3")
+	u.watch(pick(u.rng, "health/checks/"+s, "health/node/"+s+"2", "health/service/"+s), func() {
+		u.put("catalog/deregister", object{"Node": s + "2", "CheckID": "c"})
+	})
+	u.watch(pick(u.rng, "catalog/service/"+s, "catalog/node/"+s+"1", "catalog/node-services/"+s+"1"), func() {
+		u.put("catalog/deregister", object{"Node": s + "1", "ServiceID": s})
+	})
+	u.put("catalog/deregister", object{"Node": s + "3"})
+	u.checks(durable).remember(nil, func(u *user) {
+		u.get("catalog/nodes?node-meta=of:"+s).has("*.Node", s+"1", s+"2")
+		u.get("health/service/"+s).has("*.Service.Port", 2).has("*.Checks.#", 0)
+	})
+}
+
+func preparedQuery(u *user) {
+	s, name := u.name("pq"), u.name("find")
+	u.registerInstances(s)
+	query := func(service object) object {
+		service["Service"] = s
+		return object{"Name": name, "Service": service}
+	}
+	id := u.do("POST", "query", query(object{"Tags": []string{"!y"}})).field("ID")
+	u.get("query/"+name+"/execute").has("Nodes.*.Service.Port", 2).has("Datacenter", u.dc.name)
+	u.do("POST", "query", query(object{})).code(400)
+	narrowed := pick(u.rng, object{"OnlyPassing": true}, object{"ServiceMeta": object{"n": "1"}}, object{"Tags": []string{"y"}},
+		object{"IgnoreCheckIDs": []string{"c"}, "NodeMeta": object{"rack": "a"}, "Tags": []string{"y"}})
+	u.watch("query/"+id, func() { u.put("query/"+id, query(narrowed)) })
+	u.get("query/"+id+"/execute").has("Nodes.*.Service.Port", 1)
+	u.eventually(propagation, func() { u.dig(name+".query", dns.TypeA).is("192.0.2.1") })
+	u.delete("query/" + id)
+	u.get("query/" + name + "/execute").code(404)
+	u.do("PUT", "query/"+id, query(object{})).code(404)
+
+	session := u.externalSession(object{})
+	u.do("POST", "query", object{"Name": name + "-", "Session": session, "Template": object{"Type": "name_prefix_match"},
+		"Service": object{"Service": "${name.suffix}"}}).ok()
+	u.get("query/"+name+"-"+s+"/execute").has("Nodes.#", 2)
+	u.get("query/"+name+"-"+s+"/execute?limit=1").has("Nodes.#", 1)
+	u.put("session/destroy/"+session, nil)
+	u.get("query/" + name + "-" + s + "/explain").code(404)
+}
+
+// cachedReads checks that an agent's cache follows changes, and keeps queries apart.
+func cachedReads(u *user) {
+	s := u.name("cached")
+	u.registerInstances(s)
+	v := u.at(u.anyOf(u.dc.nodes))
+	u.unlessRestarted(v.via)
+	path := "health/service/" + s + "?cached"
+	v.get(path+"&passing").has("*.Service.Port", 1).hasHeader("X-Cache", "MISS")
+	v.get(path+"&passing").has("*.Service.Port", 1).hasHeader("X-Cache", "HIT")
+	v.get(path+"&tag=y").has("*.Service.Port", 1, 3)
+	if other := u.otherDC(); other != u.dc {
+		v.change(func(v *user) { v.dc = other }).get(path + "&passing").is("[]")
+	}
+	u.setCheck(s+"2", s, "passing")
+	if u.rng.IntN(2) == 0 {
+		v.with("Cache-Control", pick(u.rng, "must-revalidate", "max-age=0")).get(path+"&passing").has("*.Service.Port", 1, 2)
+	}
+	u.eventually(time.Minute, func() { v.get(path+"&passing").has("*.Service.Port", 1, 2) })
+	u.sleep(between(u.rng, 0, 20*time.Second))
+	u.setCheck(s+"1", s, "critical")
+	u.eventually(time.Minute, func() { v.get(path+"&passing").has("*.Service.Port", 2).hasHeader("X-Cache", "HIT") })
+}
+
+// cacheAge changes a service again and again, and checks that a cached response is not
+// much older than its Age header says, and that max-age is respected.
+func cacheAge(u *user) {
+	const unnoticed = 15 * time.Second // an agent may take this long to notice a dead connection
+	s := u.name("aging")
+	v := u.at(u.anyOf(u.dc.nodes)).hurried().checks(boundedStale)
+	var written []time.Time // when each port was acknowledged
+	for port := 1; port <= 8; port++ {
+		u.hurried().eventually(0, func() {
+			u.put("catalog/register", object{"Node": s, "Address": "192.0.2.4", "Service": object{"ID": fmt.Sprint(port), "Service": s}})
+		})
+		written = append(written, time.Now())
+		u.sleep(4 * time.Second)
+		directive := pick(u.rng, "", "max-age=2", "max-age=1 stale-if-error=2")
+		r := v.with("Cache-Control", directive).send("GET", "catalog/service/"+s+"?cached", nil)
+		if r.unknown() {
+			continue
+		}
+		age, _ := strconv.Atoi(r.header.Get("Age"))
+		if r.header.Get("X-Cache") == "HIT" && directive != "" && age > 2 {
+			v.failf("%v with Age %d; want what %q allows", r, age, directive)
+		}
+		if n := int(r.number("#")); n < port && r.call.Sub(written[n]) > time.Duration(age)*time.Second+unnoticed {
+			v.failf("%v with Age %d; it lacks a write from %v ago", r, age, r.call.Sub(written[n]))
+		}
+	}
+}
+
+// remoteDiscovery finds a service in the other datacenter, at its WAN address.
+func remoteDiscovery(u *user) {
+	s, there := u.name("remote"), u.in(u.otherDC()).locally()
+	here := u.locally()
+	there.put("catalog/register", object{"Node": s, "Address": "192.0.2.5", "TaggedAddresses": object{"wan": "198.51.100.5"},
+		"Service": object{"Service": s, "Port": 80, "Tags": []string{"x"}}, "Check": object{"CheckID": "c", "ServiceID": s, "Status": "passing"}})
+	there.get("catalog/service/"+s).has("*.Address", "192.0.2.5")
+	here.get("catalog/service/" + s).is("[]")
+	here.get("catalog/service/"+s+"?dc="+there.dc.name).has("*.Address", "198.51.100.5")
+	here.get("health/service/"+s+"?dc="+there.dc.name).has("*.Node.Address", "198.51.100.5")
+	if r := here.send("PUT", "kv/"+s+"?dc=nowhere", ""); r.status == 200 {
+		u.failf("%v; there is no such datacenter", r)
+	}
+	failover := pick(u.rng, object{"NearestN": 1}, object{"Datacenters": []string{"nowhere", there.dc.name}})
+	here.do("POST", "query", object{"Name": s, "Token": u.secret, "Service": object{"Service": s, "Tags": []string{"x"}, "Failover": failover}}).ok()
+	u.eventually(propagation, func() {
+		here.as("").get("query/"+s+"/execute").has("Datacenter", there.dc.name).has("Nodes.*.Node.Address", "198.51.100.5")
+		here.dig(s+".query", dns.TypeA).is("198.51.100.5")
+		here.dig(s+".service."+there.dc.name+".consul.", dns.TypeA).is("198.51.100.5")
+		here.dig(s+".node."+there.dc.name+".consul.", dns.TypeA).is("198.51.100.5")
+		here.dig("example.test.", dns.TypeA).is(recursedAddress)
+	})
+	there.setCheck(s, s, "critical")
+	u.eventually(time.Minute, func() {
+		here.dig(s+".service."+there.dc.name+".consul.", dns.TypeA).code(404)
+		here.get("query/"+s+"/execute").has("Nodes.#", 0)
+	})
+	there.setCheck(s, s, "passing")
+	here.put("catalog/register", object{"Node": s, "Address": "192.0.2.6", "Service": object{"Service": s, "Tags": []string{"x"}}})
+	here.get("query/"+s+"/execute").has("Nodes.*.Node.Address", "192.0.2.6").has("Failovers", 0)
+}
+
+// userEvent fires an event for one node. Gossip may lose it in a fault, but no other
+// agent lists it, and none lists it twice.
+func userEvent(u *user) {
+	name, began := u.name("deploy"), time.Now()
+	nodes := shuffled(u.rng, u.dc.nodes)
+	u.put("event/fire/"+name+"?node=^"+nodes[0].name+"$", "payload")
+	u.put("event/fire/"+name+"?service=^absent$", "never")
+	u.sleep(3 * time.Second)
+	u.at(nodes[1]).get("event/list?name=" + name).is("[]")
+	if r := u.at(nodes[0]).get("event/list?name=" + name); u.calmFrom(began) || r.number("#") > 0 {
+		r.has("*.Payload", encode("payload"))
+	}
+}

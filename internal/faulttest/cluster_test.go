@@ -1,0 +1,266 @@
+package faulttest
+
+import (
+	"crypto/tls"
+	"encoding/base64"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"praetor/internal/agent/pki"
+	"praetor/internal/entropy"
+	"praetor/internal/network/memnet"
+)
+
+// A layout says what kind of cluster a run has.
+type layout struct {
+	Servers        []int  // of each datacenter
+	Encryption     string // "none", "key" (a gossip key) or "certificates" (with a key, and HTTPS)
+	DownPolicy     string // acl.down_policy; "" turns ACLs off
+	CopyTokens     bool   // acl.enable_token_replication
+	CacheDNS       bool   // dns_config.use_cache
+	DefaultToken   bool   // agents have acl.tokens.default
+	StaleDiscovery bool   // agents have discovery_max_stale
+	LAN, WAN       time.Duration
+}
+
+func randomLayout(rng *rand.Rand) layout {
+	return layout{
+		Servers:        pick(rng, []int{3}, []int{5}, []int{3, 1}, []int{3, 1}, []int{3, 3}, []int{3, 3}),
+		Encryption:     pick(rng, "none", "key", "key", "certificates"),
+		DownPolicy:     pick(rng, "", "", "deny", "deny", "extend-cache", "async-cache"),
+		CopyTokens:     rng.IntN(2) == 0,
+		CacheDNS:       rng.IntN(4) == 0,
+		DefaultToken:   rng.IntN(2) == 0,
+		StaleDiscovery: rng.IntN(5) == 0,
+		LAN:            pick(rng, 0, time.Millisecond, 3*time.Millisecond),
+		WAN:            pick(rng, 5*time.Millisecond, 40*time.Millisecond),
+	}
+}
+
+func (l layout) acl() bool { return l.DownPolicy != "" }
+
+// tokenTTL is acl.token_ttl, the documented bound on the revocation of a token.
+const tokenTTL = 6 * time.Second
+
+// A cluster is all the datacenters of a run, and the machines around them.
+type cluster struct {
+	*run
+	net   *memnet.Net
+	dcs   []*datacenter // the first is the primary
+	nodes []*node
+
+	users *memnet.Host // where requests come from; no fault affects its links
+	app   *app         // the target of health checks
+
+	random entropy.Source
+	root   string            // the management token
+	tokens map[string]string // the agents' current tokens, by node name or purpose
+	key    string            // the current gossip key
+
+	pkiMu    sync.Mutex
+	cas      []*tls.Certificate // the trusted CAs; the last one issues
+	userCert *tls.Certificate
+}
+
+type datacenter struct {
+	name           string
+	nodes, servers []*node
+}
+
+// address returns the address of a machine. The addresses are loopback addresses, so
+// that a socket which bypassed the in-memory network would still reach nobody else.
+func address(subnet, host int) netip.Addr {
+	return netip.AddrFrom4([4]byte{127, 77, byte(subnet), byte(host)})
+}
+
+func newCluster(r *run) *cluster {
+	l := r.layout
+	c := &cluster{run: r, net: memnet.New(r.seed), random: entropy.Seeded(fmt.Sprint(r.seed)), tokens: map[string]string{}}
+	c.users, c.app = c.net.Boot(address(9, 1)), startApp(c.net, address(9, 2))
+	c.root, c.key = c.random.UUID(), c.newKey()
+	if l.Encryption == "certificates" {
+		c.addCA()
+	}
+	for i, servers := range l.Servers {
+		dc := &datacenter{name: fmt.Sprint("dc", i+1)}
+		c.dcs = append(c.dcs, dc)
+		for j := range servers + 2 - i {
+			n := c.newNode(dc, fmt.Sprintf("%c%d%d", "cs"[toInt(j < servers)], i+1, j+1), address(i+1, j+1), j < servers)
+			c.nodes, dc.nodes = append(c.nodes, n), append(dc.nodes, n)
+		}
+		dc.servers = dc.nodes[:servers:servers]
+		c.net.SetName(dc.name+".test", dc.servers[0].addr, dc.servers[servers-1].addr)
+	}
+	for _, n := range c.nodes {
+		n.configure()
+	}
+	c.addLatency()
+	return c
+}
+
+func (c *cluster) newNode(dc *datacenter, name string, addr netip.Addr, server bool) *node {
+	return &node{cluster: c, name: name, dc: dc, addr: addr, server: server, drive: newDrive()}
+}
+
+func (c *cluster) addLatency() {
+	for _, a := range c.nodes {
+		for _, b := range c.nodes {
+			delay := c.LAN
+			if a.dc != b.dc {
+				delay = c.WAN
+			}
+			if delay > 0 {
+				c.net.Add(memnet.Rule{From: a.addr, To: b.addr, Delay: delay / 2, Jitter: delay})
+			}
+		}
+	}
+}
+
+func (c *cluster) newKey() string {
+	key := c.random.Seed()
+	return base64.StdEncoding.EncodeToString(key[:])
+}
+
+// token returns the secret that agents are currently given for a purpose.
+func (c *cluster) token(purpose string) string {
+	if c.tokens[purpose] == "" {
+		c.tokens[purpose] = c.random.UUID()
+	}
+	return c.tokens[purpose]
+}
+
+// configure replaces the node's configuration with the one that a new machine would get.
+func (n *node) configure() {
+	n.config = object{
+		"node_name": n.name, "datacenter": n.dc.name, "data_dir": n.path("data"),
+		"bind_addr": n.addr, "client_addr": n.addr, "translate_wan_addrs": true,
+		"retry_join": []string{n.dc.name + ".test"}, "retry_interval": "3s",
+		"dns_config": object{"use_cache": n.CacheDNS}, "recursors": []string{n.app.addr.String()},
+	}
+	if n.StaleDiscovery {
+		n.config["discovery_max_stale"] = "1h"
+	}
+	if n.server {
+		n.config["server"], n.config["bootstrap_expect"] = true, len(n.dc.servers)
+		// Frequent snapshots make lagging servers install one.
+		n.config["raft_snapshot_threshold"], n.config["raft_snapshot_interval"], n.config["raft_trailing_logs"] = 100, "10s", 20
+		if n.dc != n.dcs[0] {
+			n.config["retry_join_wan"], n.config["retry_interval_wan"] = []string{"dc1.test"}, "3s"
+		}
+	}
+	if n.Encryption != "none" {
+		n.config["encrypt"] = n.key
+	}
+	if n.Encryption == "certificates" {
+		n.installCertificates()
+	}
+	if n.acl() {
+		n.configureACL()
+	}
+}
+
+func (n *node) configureACL() {
+	tokens := object{"dns": n.token("dns"), "config_file_service_registration": n.token("files"), "agent_recovery": "recover-" + n.name}
+	if n.DefaultToken {
+		tokens["default"] = n.token("default")
+	}
+	switch {
+	case !n.server:
+		tokens["agent"] = n.token(n.name)
+	case n.dc == n.dcs[0]:
+		tokens["initial_management"] = n.root
+	default:
+		tokens["replication"] = n.token("replication")
+	}
+	n.config["primary_datacenter"] = n.dcs[0].name
+	n.config["acl"] = object{
+		"enabled": true, "default_policy": "deny", "down_policy": n.DownPolicy, "token_ttl": tokenTTL.String(), "tokens": tokens,
+		"enable_token_persistence": true, "enable_token_replication": n.CopyTokens, "enable_key_list_policy": true,
+	}
+}
+
+const certificateLifetime = 365 * 24 * time.Hour
+
+// addCA creates a CA, which issues all certificates from now on.
+func (c *cluster) addCA() {
+	c.pkiMu.Lock()
+	defer c.pkiMu.Unlock()
+	ca := must(pki.NewCA(pki.Request{Name: c.random.UUID(), Lifetime: certificateLifetime}))
+	c.cas = append(c.cas, ca)
+	if c.userCert == nil {
+		c.userCert = issue(ca, "user")
+	}
+}
+
+func issue(ca *tls.Certificate, name string, ips ...net.IP) *tls.Certificate {
+	return must(pki.Issue(ca, pki.Request{Name: name, IPs: ips, Lifetime: certificateLifetime}))
+}
+
+// installCertificates gives the node a certificate from the newest CA.
+func (n *node) installCertificates() {
+	name := "client." + n.dc.name + ".consul"
+	if n.server {
+		name = pki.ServerName(n.dc.name, "consul")
+	}
+	cert, key, err := pki.Encode(issue(n.cas[len(n.cas)-1], name, n.addr.AsSlice()))
+	check(err)
+	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2)) // a renewal replaces the files, or has new ones
+	n.config["ports"] = object{"http": -1, "https": 8501}
+	n.config["tls"] = object{
+		"defaults": object{
+			"ca_file": n.installCAs(), "cert_file": n.writeFile(cert, file+".pem"), "key_file": n.writeFile(key, file+"-key.pem"),
+			"verify_incoming": true, "verify_outgoing": true,
+		},
+		"internal_rpc": object{"verify_server_hostname": true},
+	}
+}
+
+func (n *node) installCAs() (path string) {
+	var all []byte
+	for _, ca := range n.cas {
+		cert, _, err := pki.Encode(ca)
+		check(err)
+		all = append(all, cert...)
+	}
+	return n.writeFile(all, "ca.pem")
+}
+
+// url returns the base URL of the node's HTTP API.
+func (n *node) url() string {
+	if n.Encryption == "certificates" {
+		return "https://" + n.addr.String() + ":8501"
+	}
+	return "http://" + n.addr.String() + ":8500"
+}
+
+// userTransport returns how users connect to an agent.
+func (c *cluster) userTransport() *http.Transport {
+	return &http.Transport{
+		DialContext: c.users.DialContext, MaxIdleConnsPerHost: 16, DisableCompression: true, ForceAttemptHTTP2: true,
+		TLSClientConfig: &tls.Config{
+			InsecureSkipVerify: true, // the CA changes; rotateCertificates checks what agents present
+			CurvePreferences:   []tls.CurveID{tls.X25519},
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+				c.pkiMu.Lock()
+				defer c.pkiMu.Unlock()
+				return c.userCert, nil
+			},
+		},
+	}
+}
+
+// without returns the nodes that are not among the excluded ones.
+func without(nodes []*node, excluded ...*node) []*node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return slices.Contains(excluded, n) })
+}
+
+// running returns the nodes whose agents are up.
+func running(nodes []*node) []*node {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return !n.up() })
+}

@@ -1,0 +1,292 @@
+package faulttest
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"praetor/sim/linear"
+)
+
+// The stories in this file keep going when requests fail, and judge what happens around
+// a fault. They begin without a pause, so that requests are in flight when it strikes.
+
+// think waits between the requests of such a story.
+func (u *user) think(request int) {
+	if request >= 3 {
+		u.sleep(between(u.rng, 0, 1500*time.Millisecond))
+	}
+}
+
+func encode(value string) string { return base64.StdEncoding.EncodeToString([]byte(value)) }
+
+func decode(value string) string {
+	b, _ := base64.StdEncoding.DecodeString(value)
+	return string(b)
+}
+
+// kvOp returns an operation of a transaction. more has pairs of field and value.
+func kvOp(verb, key, value string, more ...any) object {
+	op := object{"Verb": verb, "Key": key, "Value": encode(value)}
+	for i := 0; i < len(more); i += 2 {
+		op[more[i].(string)] = more[i+1]
+	}
+	return object{"KV": op}
+}
+
+// register has several clients read and write one key, and checks their history.
+func register(u *user) {
+	u = u.hurried().checks(linearizable)
+	var mu sync.Mutex
+	var history []linear.Op
+	u.concurrently(4, func(u *user, client int) {
+		var seen uint64 // the last index that this client has read
+		for i := range 10 {
+			u.think(i)
+			op := linear.Op{
+				Kind: pick(u.rng, linear.Get, linear.Get, linear.Get, linear.Put, linear.Put, linear.CAS, linear.Delete),
+				Key:  u.name("register"), Value: fmt.Sprintf("%d.%d", client, i), Want: seen,
+			}
+			if u.perform(&op); op.Kind == linear.Get {
+				if op.Unknown {
+					continue
+				}
+				seen = op.Index
+			}
+			mu.Lock()
+			history = append(history, op)
+			mu.Unlock()
+		}
+	})
+	u.sleep(0) // the history is incomplete if the run has ended
+	if v := linear.Check(history); v != nil {
+		u.failf("%v", v)
+	}
+}
+
+// perform executes op, directly or as a transaction, and fills in its outcome.
+func (u *user) perform(op *linear.Op) {
+	var r *response
+	path, entry := "kv/"+op.Key, "0"
+	mode := pick(u.rng, "", "", "?consistent")
+	switch txn := u.rng.IntN(3) == 0; {
+	case txn:
+		verb := map[linear.Kind]string{linear.Get: "get", linear.Put: "set", linear.CAS: "cas", linear.Delete: "delete"}[op.Kind]
+		r, entry = u.send("PUT", "txn", []object{kvOp(verb, op.Key, op.Value, "Index", op.Want)}), "Results.0.KV"
+	case op.Kind == linear.Get:
+		r = u.send("GET", path+mode, nil)
+	case op.Kind == linear.Put:
+		r = u.send("PUT", path, op.Value)
+	case op.Kind == linear.CAS:
+		r = u.send("PUT", fmt.Sprint(path, "?cas=", op.Want), op.Value)
+	default:
+		r = u.send("DELETE", path, nil)
+	}
+	op.Client, op.Call, op.Return = r.node.name, r.call.Sub(u.began), r.back.Sub(u.began)
+	rejected := r.status == 404 || r.status == 409
+	switch op.Unknown = r.unknown(); {
+	case op.Unknown:
+	case op.Kind == linear.Get && rejected:
+		op.Value = ""
+	case op.Kind == linear.Get:
+		op.Value, op.Index = decode(r.field(entry+".Value")), r.number(entry+".ModifyIndex")
+	case op.Kind == linear.CAS:
+		op.Failed = rejected || strings.TrimSpace(r.ok().body) == "false"
+	default:
+		r.ok()
+	}
+}
+
+// unknown reports whether a fault has kept the request from getting a definite response.
+func (r *response) unknown() bool {
+	if r.calmFrom(r.call) {
+		r.definite()
+		return false
+	}
+	return r.failed() || r.status == 403
+}
+
+// insertOnce creates keys that must not exist yet. If an agent sends a write twice, the
+// second attempt finds the key. Afterwards, each acknowledged key must be there for good.
+func insertOnce(u *user) {
+	u = u.hurried().checks(appliedOnce)
+	u.concurrently(3, func(u *user, client int) {
+		prefix := fmt.Sprint(u.name("once"), client, "/")
+		var acknowledged []string
+		for i := range 8 {
+			u.think(i)
+			key, value := fmt.Sprint(prefix, i), strings.Repeat("v", pick(u.rng, 1, 1, 1, 1, 1, 1, 1, 5000))
+			r := u.insert(key, value)
+			if !r.unknown() {
+				acknowledged = append(acknowledged, key)
+			}
+		}
+		u.checks(durable).remember(nil, func(u *user) {
+			r := u.get("kv/" + prefix + "?keys")
+			for _, key := range acknowledged {
+				if r.status == 404 || !strings.Contains(r.ok().body, `"`+key+`"`) {
+					u.failf("%v; want %s, which was acknowledged", r, key)
+				}
+			}
+		})
+	})
+}
+
+func (u *user) insert(key, value string) (r *response) {
+	if u.rng.IntN(2) == 0 {
+		r = u.send("PUT", "txn", []object{kvOp("check-not-exists", key, ""), kvOp("set", key, value)})
+	} else {
+		r = u.send("PUT", "kv/"+key+"?cas=0", value)
+	}
+	if !r.unknown() && (r.status == 409 || strings.TrimSpace(r.ok().body) == "false") {
+		u.failf("%v; nothing but this request can have created the key", r)
+	}
+	return r
+}
+
+// sessionTTL is the shortest TTL that a session may have.
+const sessionTTL = 10 * time.Second
+
+// contend has several clients compete for a lock. Their sessions end only by their TTL,
+// so each client knows a time until which it certainly holds the lock.
+func contend(u *user) {
+	u = u.hurried().checks(oneHolder)
+	key := "kv/" + u.name("lock")
+	var mu sync.Mutex
+	var holder string
+	var until time.Time
+	u.concurrently(3, func(u *user, _ int) {
+		u = u.at(u.anyOf(u.dc.nodes))
+		created := u.send("PUT", "session/create", object{"TTL": sessionTTL.String(), "NodeChecks": []string{}, "LockDelay": "0s"})
+		session, expires := created.definite().field("ID"), created.call.Add(sessionTTL)
+		for range 4 {
+			if r := u.send("PUT", "session/renew/"+session, nil); r.status == 200 {
+				expires = r.call.Add(sessionTTL)
+			} else if r.status == 404 && r.back.Before(expires) {
+				u.failf("%v; the session ended before its TTL", r)
+			}
+			r := u.send("PUT", key+"?acquire="+session, session)
+			if r.status != 200 || strings.TrimSpace(r.body) != "true" || r.back.After(expires) {
+				u.sleep(between(u.rng, 0, 4*time.Second))
+				continue
+			}
+			mu.Lock()
+			rival, held := holder, time.Now().Before(until)
+			holder, until = session, expires
+			mu.Unlock()
+			if held {
+				u.failf("%v; session %s holds the lock", r, rival)
+			}
+			u.sleep(between(u.rng, 0, 5*time.Second))
+			mu.Lock()
+			if holder == session {
+				until = time.Time{}
+			}
+			mu.Unlock()
+			u.put(key+"?release="+session, "") // if this fails, it may still release a later acquisition
+		}
+	})
+}
+
+// writeMarks acknowledges one write to each table, and returns reads that show them.
+func (u *user) writeMarks(name string) (paths []string) {
+	u.put("txn", []object{
+		kvOp("set", name, ""), {"Node": object{"Verb": "set", "Node": object{"Node": name, "Address": "192.0.2.4"}}},
+		{"Service": object{"Verb": "set", "Node": name, "Service": object{"ID": name, "Service": name}}},
+	})
+	u.do("POST", "query", object{"Name": name, "Service": object{"Service": name}}).ok()
+	u.put("session/create", object{"Node": name, "NodeChecks": []string{}})
+	return []string{
+		"kv/" + name, "kv/" + name + "?keys", "catalog/node/" + name, "catalog/service/" + name, "health/service/" + name,
+		"query/" + name + "/execute", "query/" + name + "/explain", "session/node/" + name,
+	}
+}
+
+// readMarks writes three times, and reads each write at several agents after a delay.
+func (u *user) readMarks(delay time.Duration, modes ...string) {
+	for i := range 3 {
+		round := func(u *user, _ int) {
+			name := fmt.Sprint(u.name("mark"), i)
+			paths := u.writeMarks(name)
+			u.sleep(delay)
+			u.concurrently(4, func(u *user, _ int) {
+				r := u.send("GET", withQuery(pick(u.rng, paths...), pick(u.rng, modes...)), nil)
+				if !r.unknown() && !strings.Contains(r.ok().body, name) {
+					u.failf("%v; want the write that was acknowledged earlier", r)
+				}
+			})
+		}
+		u.concurrently(1, round) // a failed write ends only this round
+		u.sleep(time.Second)
+	}
+}
+
+// freshReads checks that every kind of read sees the writes before it.
+func freshReads(u *user) {
+	u = u.hurried().checks(linearizable)
+	u.readMarks(0, "leader", "leader", "consistent")
+	index := u.put("txn", []object{kvOp("set", u.name("saved"), "")}).number("Results.0.KV.ModifyIndex")
+	if r := u.get("snapshot"); r.ok().index() < index {
+		u.failf("the snapshot from %s has index %d, and lacks the write at index %d", r.node, r.index(), index)
+	}
+}
+
+// boundStaleness checks ?max_stale. A server measures its age from the arrival of the
+// leader's messages, so the time that they spend in the network comes on top.
+func boundStaleness(u *user) {
+	const bound, transit = time.Second, 2 * time.Second
+	u.valid = append(u.valid, func() bool { return !u.hasInjected("degrade the network") })
+	u.hurried().checks(boundedStale).readMarks(bound+transit, fmt.Sprint("max_stale=", bound))
+}
+
+// The baseline is data that every datacenter has from the start of the run.
+const (
+	baselineKey     = "baseline/key"
+	baselineAddress = "192.0.2.1"
+)
+
+func writeBaseline(u *user) {
+	u.put("kv/"+baselineKey, u.dc.name)
+	u.put("catalog/register", object{"Node": "baseline", "Address": baselineAddress, "Service": object{"Service": "baseline", "Port": 80}})
+	u.put("catalog/register", object{"Node": "baseline", "SkipNodeUpdate": true, "Service": object{"Service": "only-" + u.dc.name}})
+	u.do("POST", "query", object{"Name": "baseline", "Service": object{"Service": "baseline"}}).ok()
+	u.do("POST", "query", object{"Name": "failover", "Service": object{"Service": "only-" + u.otherDC().name, "Failover": object{"NearestN": 1}}}).ok()
+}
+
+// otherDC returns the datacenter that is not the user's, if there is one.
+func (u *user) otherDC() *datacenter {
+	if u.dc == u.dcs[0] {
+		return u.dcs[len(u.dcs)-1]
+	}
+	return u.dcs[0]
+}
+
+// readBaseline reads the baseline in every way that may be stale. A read may fail, but
+// none may claim that the data does not exist.
+func readBaseline(u *user) {
+	u = u.hurried().checks(neverAbsent)
+	u.direct = u.hasInjected("leave and rejoin the WAN") // then other datacenters rightly do not exist
+	reads := []func(*user){
+		func(u *user) { u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).is(u.dc.name) },
+		func(u *user) { u.do("GET", "kv/baseline/?keys&max_stale=1h", nil).has("*", baselineKey) },
+		func(u *user) { u.do("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).ok() },
+		func(u *user) { u.do("GET", "catalog/service/baseline?stale", nil).has("*.Address", baselineAddress) },
+		func(u *user) { u.do("GET", "health/service/baseline?cached&stale", nil).has("*.Service.Port", 80) },
+		func(u *user) { u.do("GET", "query/baseline/execute?stale", nil).has("Nodes.#", 1) },
+		func(u *user) { u.do("GET", "internal/ui/nodes?stale&filter=Node==baseline", nil).has("#", 1) },
+		func(u *user) { u.sendDNS("baseline.service", dns.TypeA).definite().is(baselineAddress) },
+		func(u *user) { u.sendDNS("baseline.node", dns.TypeA).definite().is(baselineAddress) },
+		func(u *user) { u.sendDNS("baseline.query", dns.TypeA).definite().is(baselineAddress) },
+		func(u *user) {
+			if r := u.sendDNS("failover.query", dns.TypeA).definite(); !u.hasInjected("leave and rejoin the WAN") {
+				r.is(baselineAddress)
+			}
+		},
+	}
+	reads = shuffled(u.rng, reads)
+	u.concurrently(4, func(u *user, i int) { reads[i](u) })
+}

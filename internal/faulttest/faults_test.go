@@ -1,0 +1,216 @@
+package faulttest
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"praetor/internal/network/memnet"
+)
+
+// A fault is something that happens to a cluster, or that an operator does to it.
+type fault struct {
+	name   string
+	inject func(*incident)
+	needs  func(layout) bool // nil: it suits every cluster
+}
+
+// accidents may overlap each other. Agents that they stop are restarted afterwards.
+var accidents = []fault{
+	{"isolate a node", isolateNode, nil},
+	{"cut a server off from its peers", isolateServer, nil},
+	{"partition the nodes in two", splitNetwork, nil},
+	{"block one port", blockPort, nil},
+	{"degrade the network", degradeNetwork, nil},
+	{"cut the link between datacenters", cutWAN, twoDatacenters},
+	{"crash a node", crashNode, nil},
+	{"restart a node", restartNode, nil},
+	{"power failure everywhere", blackout, nil},
+	{"degrade a disk", degradeDisk, nil},
+}
+
+// procedures are what the manual tells operators to do. Each begins in a healthy cluster.
+var procedures = []fault{
+	{"replace a disk", replaceDisk, nil},
+	{"leave and return", leaveAndReturn, nil},
+	{"transfer the leadership", transferLeadership, nil},
+	{"put a node into maintenance", maintainNode, nil},
+	{"reload", reloadConfiguration, nil},
+	{"restore a backup", restoreBackup, nil},
+	{"recover from the loss of a quorum", recoverQuorum, nil},
+	{"rotate the gossip key", rotateKey, encrypted},
+	{"rotate the agents' tokens", rotateTokens, layout.acl},
+	{"rotate the CA", rotateCertificates, certified},
+	{"leave and rejoin the WAN", leaveWAN, twoDatacenters},
+}
+
+// mistakes are what operators do although the manual says otherwise.
+var mistakes = []fault{
+	{"recover on two servers", recoverTwice, nil},
+	{"start the old servers after a recovery", reviveOldServers, nil},
+	{"give peers.json to one server", peersFileOnOne, nil},
+	{"start a second cluster with a copied configuration", copyDatacenter, twoDatacenters},
+	{"take away a server that is needed", removeNeededServer, nil},
+	{"start an agent without credentials", startStranger, encrypted},
+}
+
+func twoDatacenters(l layout) bool { return len(l.Servers) > 1 }
+func encrypted(l layout) bool      { return l.Encryption != "none" }
+func certified(l layout) bool      { return l.Encryption == "certificates" }
+
+// An episode is one fault, or several accidents at the same time.
+type episode struct {
+	faults   []fault
+	duration time.Duration // until they are healed
+}
+
+func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
+	draw := func(from []fault) fault {
+		return pick(rng, slices.DeleteFunc(slices.Clone(from), func(f fault) bool { return f.needs != nil && !f.needs(l) })...)
+	}
+	for range episodes {
+		e := episode{duration: pick(rng, time.Second, 4*time.Second, 10*time.Second, 20*time.Second)}
+		switch n := rng.IntN(10); {
+		case n < 3:
+			e.faults = []fault{draw(accidents)}
+		case n < 5:
+			e.faults = []fault{draw(accidents), draw(accidents), draw(accidents)}
+		case n < 9:
+			e.faults, e.duration = []fault{draw(procedures)}, 0
+		default:
+			e.faults, e.duration = []fault{draw(mistakes)}, 0
+		}
+		plan = append(plan, e)
+	}
+	return plan
+}
+
+// impair applies a rule to the packets from each of some nodes to each of the others,
+// until the returned function is called or the episode ends.
+func (in *incident) impair(from, to []*node, rule memnet.Rule) (heal func()) {
+	var removers []func()
+	for _, a := range from {
+		for _, b := range to {
+			rule.From, rule.To = a.addr, b.addr
+			removers = append(removers, in.net.Add(rule))
+		}
+	}
+	heal = func() {
+		for _, remove := range removers {
+			remove()
+		}
+	}
+	in.heals = append(in.heals, heal)
+	return heal
+}
+
+// partition drops the packets between two groups, to one port or (with 0) to all.
+func (in *incident) partition(a, b []*node, port uint16) (heal func()) {
+	in.note("  drop packets between %v and %v%s", a, b, onPort(port))
+	there, back := in.impair(a, b, memnet.Rule{Port: port, Loss: 1}), in.impair(b, a, memnet.Rule{Port: port, Loss: 1})
+	return func() { there(); back() }
+}
+
+// partitionAnyWay is partition, sometimes in one direction only.
+func (in *incident) partitionAnyWay(a, b []*node, port uint16) {
+	switch in.rng.IntN(4) {
+	case 0:
+		a, b = b, a
+		fallthrough
+	case 1:
+		in.note("  drop packets from %v to %v%s", a, b, onPort(port))
+		in.impair(a, b, memnet.Rule{Port: port, Loss: 1})
+	default:
+		in.partition(a, b, port)
+	}
+}
+
+func onPort(port uint16) string {
+	return map[uint16]string{8300: " on the server port", 8301: " on the LAN gossip port", 8302: " on the WAN gossip port"}[port]
+}
+
+func isolateNode(in *incident) {
+	n := in.victim(in.dc.nodes)
+	in.partitionAnyWay([]*node{n}, without(in.nodes, n), 0)
+	in.expectService(n)
+	in.expectStaleReads(n)
+}
+
+// isolateServer leaves a server that agents can reach, but that has no leader.
+func isolateServer(in *incident) {
+	n := in.victim(in.dc.servers)
+	in.partition([]*node{n}, without(in.dc.servers, n), pick[uint16](in.rng, 0, 8300))
+	in.expectService(n)
+	in.expectStaleReads(n)
+}
+
+func splitNetwork(in *incident) {
+	nodes := shuffled(in.rng, in.nodes)
+	cut := 1 + in.rng.IntN(len(nodes)-1)
+	in.partitionAnyWay(nodes[:cut], nodes[cut:], 0)
+}
+
+func blockPort(in *incident) {
+	n, port := in.victim(in.dc.nodes), pick[uint16](in.rng, 8300, 8300, 8301, 8302)
+	in.partitionAnyWay([]*node{n}, without(in.nodes, n), port)
+}
+
+func degradeNetwork(in *incident) {
+	nodes := pick(in.rng, in.nodes, []*node{in.victim(in.dc.nodes)})
+	rule := memnet.Rule{Loss: pick(in.rng, 0, 0.05, 0.25), Jitter: pick(in.rng, 10*time.Millisecond, 100*time.Millisecond, time.Second)}
+	in.note("  packets to %v: loss %v, jitter %v", nodes, rule.Loss, rule.Jitter)
+	in.impair(in.nodes, nodes, rule)
+}
+
+func cutWAN(in *incident) { in.partitionAnyWay(in.dcs[0].nodes, in.dcs[1].nodes, 0) }
+
+// crash ends an agent in one of the two ways that give it no time to prepare.
+func (in *incident) crash(n *node) {
+	if in.rng.IntN(2) == 0 {
+		in.note("  kill %s", n)
+		n.kill()
+	} else {
+		in.powerOff(n)
+	}
+	in.heals = append(in.heals, func() {})
+}
+
+func (in *incident) powerOff(nodes ...*node) {
+	in.note("  power off %v", nodes)
+	for _, n := range nodes {
+		n.powerOff(in.rng)
+	}
+	in.heals = append(in.heals, func() {})
+}
+
+func crashNode(in *incident) {
+	n := in.victim(in.dc.nodes)
+	in.crash(n)
+	in.expectService(n)
+}
+
+func restartNode(in *incident) {
+	n := in.victim(in.dc.nodes)
+	in.note("  stop %s", n)
+	n.stop()
+	in.expectService(n)
+	in.operator.restart(n)
+}
+
+func blackout(in *incident) { in.powerOff(pick(in.rng, in.dc.servers, in.dc.nodes)...) }
+
+func degradeDisk(in *incident) {
+	n := in.victim(in.dc.servers)
+	delay, failing := pick(in.rng, 30*time.Millisecond, 2*time.Second), in.rng.IntN(3) == 0
+	in.note("  syncs on %s take %v; they fail: %t", n, delay, failing)
+	if failing {
+		n.mayExit.Store(true)
+	}
+	n.drive.degrade(delay, failing)
+	in.heals = append(in.heals, func() {
+		n.drive.degrade(normalSync, false)
+		if failing {
+			n.powerOff(in.rng) // what the failed sync has lost is still in the page cache
+		}
+	})
+}

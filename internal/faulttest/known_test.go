@@ -1,0 +1,42 @@
+package faulttest
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A knownFailure is a bug of the product that the random tests find and that is not
+// fixed yet. A seed that hits one is reported as skipped, not as passed.
+type knownFailure struct {
+	name       string
+	after      string            // the fault that must have been injected; "" for any
+	invariants []invariant       // that it violates; nil for any
+	detail     string            // a regular expression for the violation's text
+	affects    func(layout) bool // nil: every cluster
+	harmless   bool              // it leaves no damage, so the run can go on
+}
+
+var knownFailures = []knownFailure{
+	{name: "a restarted server serves stale reads from an empty state", invariants: []invariant{neverAbsent},
+		affects: func(l layout) bool { return !l.acl() }, harmless: true},
+	{name: "a restarted server denies the names of other datacenters until it has rejoined the WAN", invariants: []invariant{neverAbsent},
+		detail: `^DNS (failover.query|\S+dc1.consul. A at .2|\S+dc2.consul. A at .1)`, harmless: true},
+	{name: "a second cluster receives the requests for a datacenter", after: "start a second cluster"},
+	{name: "peers.json on a lagging server overrides a healthy cluster", after: "give peers.json"},
+	{name: "two recovered servers both lead", after: "recover on two"},
+	{name: "old servers keep their own history after a recovery", after: "start the old servers"},
+	{name: "a removed gossip key stays valid in other datacenters", after: "rotate the gossip key", invariants: []invariant{revoked},
+		affects: twoDatacenters},
+}
+
+// known returns the known failure that explains a violation, or nil. The caller holds r.mu.
+func (r *run) known(v violation) *knownFailure {
+	for i, k := range knownFailures {
+		injected := slices.ContainsFunc(r.injected, func(name string) bool { return strings.Contains(name, k.after) })
+		if injected && regexp.MustCompile(k.detail).MatchString(v.detail) && (k.affects == nil || k.affects(r.layout)) && (k.invariants == nil || slices.Contains(k.invariants, v.invariant)) {
+			return &knownFailures[i]
+		}
+	}
+	return nil
+}

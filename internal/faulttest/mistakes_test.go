@@ -1,0 +1,115 @@
+package faulttest
+
+import (
+	"time"
+)
+
+// After a mistake, an agent may stop and tell the operator what to do. The invariants
+// hold all the same: a mistake may cost availability, but never correctness.
+
+func (in *incident) allowExits() {
+	for _, n := range in.dc.servers {
+		n.mayExit.Store(true)
+	}
+}
+
+// carryOn lets users work for a while before the operator notices the mistake.
+func (in *incident) carryOn() {
+	for range 3 {
+		for _, tell := range []func(*user){register, insertOnce, contend} {
+			in.operator.launch(func(u *user) { tell(u.in(in.dc)) })
+		}
+		in.sleep(between(in.rng, time.Second, 6*time.Second))
+	}
+}
+
+// recoverTwice runs the recovery on each survivor, as one would with peers.json.
+func recoverTwice(in *incident) {
+	if !in.replicated() {
+		return
+	}
+	in.allowExits()
+	servers := in.loseQuorum()
+	for _, n := range servers[:2] {
+		in.recoverAlone(n)
+	}
+	for _, n := range servers[:2] {
+		in.operator.restart(n)
+	}
+	in.carryOn()
+	in.replace(servers[1:]...)
+	in.operator.restart(servers[0])
+	in.awaitLeader(servers[0])
+}
+
+// reviveOldServers gives the servers that were thought lost their power back.
+func reviveOldServers(in *incident) {
+	if !in.replicated() {
+		return
+	}
+	in.allowExits()
+	servers := in.loseQuorum()
+	in.recoverAlone(servers[0])
+	in.operator.restart(servers[0])
+	in.awaitLeader(servers[0])
+	in.carryOn()
+	heal := in.partition(servers[:1], servers[1:], 0)
+	for _, n := range servers[1:] {
+		in.operator.restart(n)
+	}
+	in.sleep(pick(in.rng, 0, 3*time.Second))
+	heal()
+	in.carryOn()
+	in.replace(servers[1:]...)
+}
+
+// peersFileOnOne tries to help a server that was down by listing all servers for it.
+func peersFileOnOne(in *incident) {
+	if !in.replicated() {
+		return
+	}
+	in.allowExits()
+	n := in.victim(in.dc.servers)
+	in.crash(n)
+	in.carryOn()
+	in.writePeersFile(n, in.dc.servers)
+	in.operator.restart(n)
+	in.carryOn()
+}
+
+// copyDatacenter starts new servers with the configuration of the second datacenter. They
+// form a cluster of their own with the same name. Later the real servers restart.
+func copyDatacenter(in *incident) {
+	in.user = in.in(in.dcs[1])
+	var copies []*node
+	for range in.dc.servers {
+		copies = append(copies, in.guest(in.dc, true, func(n *node) {
+			n.config["retry_join"] = []any{append(copies, n)[0].addr}
+		}))
+	}
+	in.sleep(5 * time.Second)
+	in.powerOff(in.dc.servers...)
+	in.carryOn()
+	in.operator.restartAll()
+	in.carryOn()
+	for _, n := range copies {
+		n.kill()
+	}
+}
+
+// removeNeededServer tries to take a server away while the quorum depends on it.
+func removeNeededServer(in *incident) {
+	if len(in.dc.servers) != 3 {
+		return
+	}
+	servers := shuffled(in.rng, in.dc.servers)
+	in.crash(servers[0])
+	in.sleep(2 * time.Second)
+	in.note("  remove %s", servers[1])
+	if in.rng.IntN(2) == 0 {
+		in.at(servers[1]).send("PUT", "agent/leave", nil)
+	} else {
+		in.at(servers[2]).send("DELETE", "operator/raft/peer?id="+servers[1].id(), nil)
+	}
+	in.awaitLeader(servers[2])
+}

@@ -1,0 +1,294 @@
+package faulttest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// The operator is the user who sets the cluster up, injects the faults and starts the
+// other users.
+type operator struct {
+	*user
+	playing sync.WaitGroup // the other users
+	lastID  int
+	guests  []*node // agents that are not part of the cluster
+}
+
+// episodes is how many times a run goes from healthy through faults back to healthy.
+const episodes = 3
+
+// conduct plays a whole run.
+func (o *operator) conduct(plan []episode) {
+	o.setUp()
+	done := make(chan struct{})
+	arrivals := o.fork()
+	o.playing.Go(func() { arrivals.play(func(u *user) { o.admitUsers(u, done) }) })
+	for _, e := range plan {
+		o.sleep(between(o.rng, 3*time.Second, 6*time.Second))
+		o.endure(e)
+	}
+	o.sleep(5 * time.Second)
+	close(done)
+	o.playing.Wait()
+	o.note("all stories have ended; verify the %d facts that they left", len(o.facts))
+	for _, f := range o.facts {
+		o.audit(f)
+	}
+}
+
+// launch starts a user who plays a story.
+func (o *operator) launch(tell func(*user)) {
+	var id int
+	o.locked(func() { o.lastID++; id = o.lastID })
+	u := o.newUser(id)
+	u.unlessRewound()
+	o.playing.Go(func() { u.play(tell) })
+}
+
+// admitUsers launches stories in random order until done is closed. Slow stories start
+// only at the beginning, so that they do not prolong the run.
+func (o *operator) admitUsers(u *user, done chan struct{}) {
+	for round := 0; ; round++ {
+		for _, s := range shuffled(u.rng, stories) {
+			if s.needs != nil && !s.needs(o.layout) || s.slow && (round > 0 || u.rng.IntN(2) == 0) {
+				continue
+			}
+			o.launch(s.tell)
+			select {
+			case <-done:
+				return
+			default:
+				u.sleep(between(u.rng, 0, min(time.Duration(round)*4*time.Second+300*time.Millisecond, 4*time.Second)))
+			}
+		}
+	}
+}
+
+// setUp starts all agents, and creates their tokens and the baseline.
+func (o *operator) setUp() {
+	for _, n := range shuffled(o.rng, o.nodes) {
+		n.start()
+		o.sleep(between(o.rng, time.Millisecond, 200*time.Millisecond))
+	}
+	for _, n := range o.dcs[0].nodes {
+		u := o.at(n).checks(recovers)
+		u.within(30*time.Second, func() { u.put("kv/ready", "") })
+	}
+	if o.acl() {
+		for _, purpose := range []string{"default", "dns", "files", "replication"} {
+			o.createAgentToken(purpose, o.token(purpose))
+		}
+		for _, n := range o.nodes {
+			if !n.server {
+				o.createAgentToken(n.name, o.token(n.name))
+			}
+		}
+	}
+	for _, dc := range o.dcs {
+		u := o.in(dc).checks(recovers)
+		u.within(30*time.Second, func() { u.put("operator/autopilot/configuration", object{"ServerStabilizationTime": "2s"}) })
+	}
+	o.awaitHealth()
+	for _, dc := range o.dcs {
+		writeBaseline(o.in(dc))
+	}
+	o.sleep(time.Second)
+	o.declareCalm()
+}
+
+// createAgentToken creates the token for a purpose, or for the agent of that name.
+func (o *operator) createAgentToken(purpose, secret string) {
+	u := o.in(o.dcs[0])
+	token := object{"AccessorID": accessorOf(secret), "SecretID": secret}
+	switch i := slices.IndexFunc(o.nodes, func(n *node) bool { return n.name == purpose }); {
+	case i >= 0:
+		token["NodeIdentities"] = []object{{"NodeName": purpose, "Datacenter": o.nodes[i].dc.name}}
+	case purpose == "dns":
+		token["Policies"] = u.policy(secret, `node_prefix "" { policy = "read" } query_prefix "" { policy = "read" }
+			service_prefix "" { policy = "read" } service_prefix "private-" { policy = "deny" } node_prefix "private-" { policy = "deny" }`)
+	case purpose == "default":
+		token["Policies"] = u.policy(secret, `key_prefix "public-" { policy = "write" } service_prefix "public-" { policy = "write" }`)
+	case purpose == "files":
+		token["Policies"] = u.policy(secret, `service_prefix "file-" { policy = "write" }`)
+	default:
+		token["Policies"] = u.policy(secret, `acl = "write"`)
+	}
+	u.put("acl/token", token)
+}
+
+// accessorOf derives a token's accessor ID from its secret.
+func accessorOf(secret string) string { return "acce5505" + secret[8:] }
+
+// endure injects the faults of an episode, ends them, and waits for the cluster to recover.
+func (o *operator) endure(e episode) {
+	o.disturb()
+	var heals []func()
+	for i, f := range e.faults {
+		o.locked(func() { o.injected = append(o.injected, f.name) })
+		dc := o.dcs[0]
+		if o.rng.IntN(3) == 0 {
+			dc = o.dcs[len(o.dcs)-1]
+		}
+		at := &incident{operator: o, user: o.in(dc), alone: len(e.faults) == 1}
+		at.leader = at.findLeader()
+		for _, tell := range []func(*user){register, insertOnce, freshReads, contend, boundStaleness}[:5-2*min(i, 1)] {
+			o.launch(func(u *user) { tell(u.in(dc)) })
+		}
+		o.sleep(between(o.rng, 0, 3*time.Millisecond+8*o.LAN))
+		o.note("%s in %s:", f.name, dc.name)
+		f.inject(at)
+		heals = append(heals, at.heals...)
+		o.launch(readBaseline)
+		o.sleep(e.duration / time.Duration(len(e.faults)))
+	}
+	if len(heals) > 0 {
+		o.note("heal")
+	}
+	for _, heal := range shuffled(o.rng, heals) {
+		heal()
+	}
+	healed := time.Now()
+	o.restartAll()
+	o.awaitHealth()
+	if len(heals) > 0 {
+		o.sleep(time.Until(healed.Add(staleConnections)))
+	}
+	o.declareCalm()
+}
+
+// staleConnections is how long after a fault an agent may still try a connection that
+// the fault has broken.
+const staleConnections = 11 * time.Second
+
+// restartAll starts the agents that are down, with random gaps.
+func (o *operator) restartAll() {
+	for _, n := range shuffled(o.rng, o.nodes) {
+		if !n.up() {
+			o.restart(n)
+			o.sleep(pick(o.rng, 0, 50*time.Millisecond, 3*time.Second))
+		}
+	}
+}
+
+// restart starts an agent. Its users are back at once.
+func (o *operator) restart(n *node) {
+	o.note("start %s", n)
+	n.start()
+	o.launch(func(u *user) { readBaseline(u.at(n)) })
+	o.launch(auditSome)
+}
+
+func (o *operator) declareCalm() {
+	o.note("the cluster is healthy")
+	o.locked(func() { o.calmSince = time.Now() })
+	for _, n := range o.nodes {
+		n.mayExit.Store(false)
+	}
+}
+
+// recoveryTime bounds how long a cluster takes to become healthy. The slowest part is
+// gossip, which tries to reconnect to a failed member about every 30 s.
+const recoveryTime = 3 * time.Minute
+
+// awaitHealth waits until every server votes, every agent sees all others alive, and
+// every agent can reach every datacenter and check tokens.
+func (o *operator) awaitHealth() {
+	u := o.checks(recovers)
+	deadline := time.Now().Add(recoveryTime)
+	await := func(f func()) { u.within(max(time.Until(deadline), 20*time.Second), f) }
+	for _, dc := range o.dcs {
+		await(func() {
+			r := u.in(dc).do("GET", "operator/autopilot/health", nil)
+			r.has("Servers.*.Voter", repeat("true", len(dc.servers)))
+		})
+		for _, n := range dc.nodes {
+			await(func() { u.at(n).do("GET", "agent/members", nil).has("*.Status", repeat("1", len(dc.nodes))) })
+		}
+		await(func() {
+			r := u.in(dc).do("GET", "health/state/passing?filter=CheckID==serfHealth", nil)
+			r.has("#", len(dc.nodes))
+		})
+	}
+	for _, n := range o.nodes {
+		if o.acl() && n.server && n.dc != o.dcs[0] {
+			await(func() {
+				r := u.at(n).do("GET", "acl/replication", nil)
+				if at, _ := time.Parse(time.RFC3339, r.field("LastSuccess")); time.Since(at) > tokenTTL/2 {
+					u.failf("%v; want a recent LastSuccess", r)
+				}
+			})
+		}
+		for _, dc := range o.dcs {
+			await(func() { u.at(n).change(func(v *user) { v.dc = dc }).do("GET", "operator/raft/configuration", nil).ok() })
+		}
+	}
+}
+
+func repeat(word string, n int) string { return strings.TrimSpace(strings.Repeat(word+" ", n)) }
+
+// An incident is one fault in one datacenter.
+type incident struct {
+	*user
+	operator *operator
+	leader   *node // when the fault began; a random server if there was none
+	alone    bool  // the cluster was healthy, and no other fault will overlap this one
+	heals    []func()
+}
+
+func (in *incident) findLeader() *node {
+	for _, n := range running(in.dc.servers) {
+		if r := in.at(n).send("GET", "status/leader", nil); strings.Contains(r.body, n.addr.String()+":") {
+			return n
+		}
+	}
+	return pick(in.rng, in.dc.servers...)
+}
+
+// victim returns the leader half of the time, and otherwise one of the candidates.
+func (in *incident) victim(candidates []*node) *node {
+	return pick(in.rng, in.leader, pick(in.rng, candidates...))
+}
+
+// The time within which requests succeed again when one server fails. Agents give a
+// silent follower more time than a replaced leader, because it may only be paused.
+const (
+	leaderFailover = 2 * time.Second
+	otherFailover  = 6 * time.Second
+)
+
+// expectService checks that a fault which affects only the given node does not keep the
+// other agents from using the datacenter.
+func (in *incident) expectService(affected *node) {
+	if !in.alone || affected.server && len(in.dc.servers) < 3 {
+		return
+	}
+	agents := without(in.nodes, affected)
+	in.checks(available).concurrently(len(agents), func(u *user, i int) {
+		u.via = agents[i]
+		bound, key := otherFailover, fmt.Sprint("kv/probe/", u.via)
+		if affected == in.leader && u.via.dc == u.dc {
+			bound = leaderFailover
+		}
+		u.within(bound, func() { u.put(key, u.now().String()) })
+		u.within(bound, func() { u.do("GET", key, nil).ok() })
+		u.within(bound, func() { u.sendDNS("baseline.service", dns.TypeA).definite().ok() })
+	})
+}
+
+// expectStaleReads checks that a server without a leader still serves stale reads.
+func (in *incident) expectStaleReads(n *node) {
+	if !in.alone || !n.server || in.DownPolicy == "deny" || in.acl() && in.dc != in.dcs[0] {
+		return
+	}
+	u := in.at(n).checks(available)
+	u.within(otherFailover, func() {
+		u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).is(in.dc.name)
+		u.do("GET", "health/service/baseline?stale", nil).has("#", 1)
+		u.sendDNS("baseline.service", dns.TypeA).definite().is(baselineAddress)
+	})
+}

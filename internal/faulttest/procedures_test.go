@@ -1,0 +1,246 @@
+package faulttest
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"praetor/internal/agent"
+)
+
+// syncTime bounds how long a change on an agent takes to reach the catalog.
+const syncTime = 20 * time.Second
+
+// insist repeats f until its assertions hold. A procedure disturbs the cluster, but it
+// must make progress.
+func (in *incident) insist(f func()) { in.within(syncTime, f) }
+
+// replicated reports whether the datacenter survives the loss of a server.
+func (in *incident) replicated() bool { return len(in.dc.servers) >= 3 }
+
+// expendable returns a node whose data the datacenter can do without.
+func (in *incident) expendable() *node {
+	if !in.replicated() {
+		return pick(in.rng, without(in.dc.nodes, in.dc.servers...)...)
+	}
+	return in.victim(in.dc.nodes)
+}
+
+func (n *node) id() string {
+	return strings.TrimSpace(string(must(os.ReadFile(n.path("data", "node-id")))))
+}
+
+func replaceDisk(in *incident) {
+	n := in.expendable()
+	id := n.id()
+	in.crash(n)
+	in.expectService(n)
+	n.wipe()
+	keepID := in.rng.IntN(2) == 0
+	in.note("  wipe %s; it keeps its node ID: %t", n, keepID)
+	if keepID {
+		n.config["node_id"] = id
+	}
+	in.sleep(pick(in.rng, 0, 15*time.Second))
+}
+
+func leaveAndReturn(in *incident) {
+	n := in.expendable()
+	in.note("  %s leaves", n)
+	n.wipes.Add(1) // its services leave the catalog, which stories do not expect
+	in.at(n).put("agent/leave", nil)
+	n.stop()
+	rest := in.at(in.anyOf(in.dc.nodes))
+	in.insist(func() { rest.get("health/node/"+n.name+"?filter=Status==passing").has("#", 0) })
+	in.insist(func() { rest.get("status/peers").has("#", len(without(in.dc.servers, n))) })
+	in.expectService(n)
+}
+
+func transferLeadership(in *incident) {
+	if !in.replicated() {
+		return
+	}
+	to := pick(in.rng, without(in.dc.servers, in.leader)...)
+	in.note("  from %s to %s", in.leader, to)
+	in.put("operator/raft/transfer-leader?id="+to.id(), nil)
+	in.insist(func() { in.get("status/leader").is(fmt.Sprintf(`"%v:8300"`, to.addr)) })
+}
+
+// maintainNode checks that maintenance mode hides a node's services, and survives a restart.
+func maintainNode(in *incident) {
+	n, service := in.anyOf(in.dc.nodes), "maintained-"+in.random.UUID()
+	u := in.at(n)
+	u.put("agent/service/register", object{"Name": service})
+	in.insist(func() { in.get("health/service/"+service+"?passing").has("#", 1) })
+	in.note("  %s", n)
+	u.put("agent/maintenance?enable=true", nil)
+	if in.rng.IntN(2) == 0 {
+		in.crash(n)
+		in.operator.restart(n)
+	}
+	in.insist(func() { u.get("agent/health/service/id/" + service).code(503) })
+	in.insist(func() { in.dig(service+".service", dns.TypeA).code(404) })
+	u.put("agent/maintenance?enable=false", nil)
+	if in.rng.IntN(2) == 0 {
+		in.crash(n)
+		in.operator.restart(n)
+	}
+	in.within(recoveryTime, func() { in.dig(service+".service", dns.TypeA).is(n.addr.String()) })
+}
+
+func (in *incident) reload(n *node) {
+	n.saveConfig()
+	in.insist(func() { in.at(n).put("agent/reload", nil) })
+}
+
+// reloadConfiguration adds, changes and removes a service in an agent's file.
+func reloadConfiguration(in *incident) {
+	n, service := in.anyOf(in.dc.nodes), "file-"+in.random.UUID()
+	in.note("  %s", n)
+	for port := 1; port <= 2; port++ {
+		n.config["service"] = object{"name": service, "port": port, "check": object{"ttl": "10m"}}
+		n.config["node_meta"] = object{"version": fmt.Sprint(service, port)}
+		in.reload(n)
+		in.insist(func() {
+			r := in.get("health/service/" + service)
+			r.has("*.Service.Port", port).has("*.Node.Meta.version", fmt.Sprint(service, port))
+		})
+	}
+	n.writeFile([]byte("{broken"), "agent.json")
+	if r := in.at(n).send("PUT", "agent/reload", nil); r.status == 200 {
+		in.failf("%v; want an error for a broken file", r)
+	}
+	in.at(n).get("agent/service/"+service).has("Port", 2)
+	delete(n.config, "service")
+	in.reload(n)
+	in.insist(func() { in.get("catalog/service/"+service).has("#", 0) })
+	in.at(n).get("agent/checks?filter=ServiceID==`"+service+"`").has("#", 0)
+}
+
+// restoreBackup saves a snapshot, changes the state, and restores the snapshot.
+func restoreBackup(in *incident) {
+	key := "kv/backup-" + in.random.UUID()
+	in.put(key, "old")
+	in.rewind(func() {
+		in.sleep(time.Second) // for writes in flight
+		backup := in.get("snapshot" + pick(in.rng, "", "?stale")).ok().body
+		in.put(key, "new")
+		in.put(key+"/added", "")
+		index := in.get(key).index()
+
+		damaged := []byte(backup[:len(backup)*pick(in.rng, 2, 3, 4)/4])
+		damaged[len(damaged)/2] ^= 1
+		in.do("PUT", "snapshot", string(damaged)).code(400)
+		in.get(key + "?raw").is("new")
+
+		watcher, woken := in.fork(), make(chan *response, 1)
+		go func() {
+			defer close(woken)
+			attempt(func() { woken <- watcher.send("GET", fmt.Sprint(key, "?raw&wait=30s&index=", index), nil) })
+		}()
+		in.sleep(time.Second)
+		in.note("  restore")
+		in.put("snapshot", backup)
+		restored := time.Now()
+		in.get(key + "?raw").is("old")
+		in.get(key + "/added").code(404)
+		if r := <-woken; r != nil && (r.definite().is("old").index() <= index || r.back.After(restored.Add(5*time.Second))) {
+			in.failf("%v; want a prompt response with an index above %d", r, index)
+		}
+		in.sleep(2 * time.Second) // for the other datacenter to copy the tokens
+	})
+}
+
+// loseQuorum cuts the power of all servers, and returns them in random order. All of them
+// have the writes that count, so the choice of a survivor does not matter.
+func (in *incident) loseQuorum() []*node {
+	in.rewind(func() {
+		in.sleep(time.Second)
+		in.powerOff(in.dc.servers...)
+	})
+	return shuffled(in.rng, in.dc.servers)
+}
+
+// recoverAlone does what 'praetor operator raft recover' does.
+func (in *incident) recoverAlone(n *node) {
+	in.note("  run 'operator raft recover' on %s", n)
+	r, err := agent.OpenRecovery(n.path("data"), n.logDisk())
+	if err == nil {
+		defer r.Close()
+		err = r.Alone()
+	}
+	if err != nil {
+		in.checks(recovers).failf("recover %s: %v", n, err)
+	}
+}
+
+func (in *incident) writePeersFile(n *node, peers []*node) {
+	in.note("  give %s a peers.json with %v", n, peers)
+	var list []object
+	for _, p := range peers {
+		list = append(list, object{"id": p.id(), "address": p.addr.String() + ":8300"})
+	}
+	n.writeFile(must(json.Marshal(list)), "data", "raft", "peers.json")
+}
+
+// awaitLeader waits until the datacenter accepts writes through n.
+func (in *incident) awaitLeader(n *node) {
+	u := in.at(n).checks(recovers)
+	u.within(recoveryTime, func() { u.put("kv/ready", in.now().String()) })
+}
+
+// replace wipes stopped servers, which then join as new ones.
+func (in *incident) replace(servers ...*node) {
+	in.note("  wipe %v", servers)
+	for _, n := range servers {
+		n.stop()
+		n.wipe()
+		delete(n.config, "bootstrap_expect")
+	}
+}
+
+// recoverQuorum follows the manual: the survivors form the cluster, and new servers join.
+func recoverQuorum(in *incident) {
+	if !in.replicated() {
+		return
+	}
+	servers, kept := in.loseQuorum(), 1
+	if in.rng.IntN(2) == 0 {
+		in.recoverAlone(servers[0])
+	} else {
+		kept += in.rng.IntN(2)
+		for _, n := range servers[:kept] {
+			in.writePeersFile(n, servers[:kept])
+		}
+	}
+	for _, n := range servers[:kept] {
+		in.operator.restart(n)
+	}
+	in.awaitLeader(servers[0])
+	in.replace(servers[kept:]...)
+}
+
+func leaveWAN(in *incident) {
+	if in.acl() && in.dc != in.dcs[0] { // without the primary, the operator's token may stop working
+		in.user = in.in(in.dcs[0])
+	}
+	n, other := in.anyOf(in.dc.servers), in.otherDC()
+	in.note("  at %s", n)
+	in.at(n).put("agent/leave-wan", nil)
+	for _, s := range in.dc.servers {
+		in.within(time.Minute, func() { in.at(s).get("catalog/datacenters").has("*", in.dc.name) })
+	}
+	if n = in.anyOf(in.dc.servers); in.rng.IntN(2) == 0 {
+		in.crash(n)
+		in.operator.restart(n)
+		in.awaitLeader(n)
+		in.sleep(5 * time.Second)
+		in.at(n).get("catalog/datacenters").has("*", in.dc.name)
+	}
+	in.note("  rejoin at %s", n)
+	in.insist(func() { in.at(n).put(fmt.Sprintf("agent/join/%v?wan=true", in.anyOf(other.servers).addr), nil) })
+}

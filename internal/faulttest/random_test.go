@@ -1,0 +1,119 @@
+package faulttest
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/pprof"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	fromFlag  = flag.Uint64("from", 1, "the first seed")
+	seedsFlag = flag.Uint64("seeds", 12, "how many seeds to run")
+	logsFlag  = flag.Bool("logs", false, "print the agents' logs")
+	faultFlag = flag.String("fault", "", "inject only the faults whose names contain this text")
+)
+
+func TestMain(m *testing.M) {
+	// With one thread, a seed usually repeats its run. The flag -cpu overrides this.
+	runtime.GOMAXPROCS(1)
+	os.Setenv("GOGC", "400") // keeps agents from tuning the collector for one agent
+	debug.SetGCPercent(400)
+	os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",tracebacklabels=1")
+	os.Exit(m.Run())
+}
+
+func TestRandomFaults(t *testing.T) {
+	seeds := *seedsFlag
+	if testing.Short() {
+		seeds = min(seeds, 2)
+	}
+	for seed := *fromFlag; seed < *fromFlag+seeds; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(seed, 0))
+			l := randomLayout(rng)
+			plan := randomPlan(rng, l)
+			if *faultFlag != "" {
+				plan = planOf(t, rng, l, *faultFlag)
+			}
+			r := simulate(t, seed, l, func(o *operator) { o.conduct(plan) })
+			if r.failure == nil {
+				return
+			}
+			if k := r.failure.known; k != nil {
+				t.Skipf("known failure: %s\n%s", k.name, r.explain())
+			}
+			t.Errorf("%s%s", r.explain(), map[bool]string{true: fmt.Sprintf(" -fault %q", *faultFlag)}[*faultFlag != ""])
+		})
+	}
+}
+
+// planOf returns a plan with one of the faults whose names contain the text.
+func planOf(t *testing.T, rng *rand.Rand, l layout, text string) []episode {
+	matches := slices.DeleteFunc(slices.Concat(accidents, procedures, mistakes), func(f fault) bool { return !strings.Contains(f.name, text) })
+	if len(matches) == 0 {
+		t.Fatalf("no fault has %q in its name; see faults_test.go", text)
+	}
+	f := pick(rng, matches...)
+	if f.needs != nil && !f.needs(l) {
+		t.Skipf("this seed's cluster is not suitable for %q", f.name)
+	}
+	return []episode{{[]fault{f}, between(rng, 0, 20*time.Second)}}
+}
+
+// sleep waits in virtual time.
+func sleep(d time.Duration) { time.Sleep(d) }
+
+// simulate creates a cluster in a synctest bubble, and lets an operator act on it.
+func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
+	r := &run{layout: l, seed: seed, dir: scratchDir()}
+	defer os.RemoveAll(r.dir)
+	if *logsFlag {
+		r.logs = os.Stdout
+	}
+	// Virtual time stands still while a goroutine spins or waits for a sync.Mutex.
+	watchdog := time.AfterFunc(3*time.Minute, func() {
+		debug.SetTraceback("all")
+		panic(fmt.Sprintf("seed %d hangs; look for a goroutine that waits for a sync.Mutex", seed))
+	})
+	defer watchdog.Stop()
+	// The label makes the traceback of a panic in an agent name the seed.
+	pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
+		synctest.Test(t, func(*testing.T) {
+			r.began = time.Now()
+			r.ctx, r.abort = context.WithCancel(context.Background())
+			c := newCluster(r)
+			o := &operator{user: c.newUser(0).hurried().locally()}
+			defer o.tearDown()
+			o.play(func(*user) {
+				if v, finished := attempt(func() { act(o) }); v != nil {
+					panic(*v)
+				} else if !finished {
+					o.checks(available).failf("a request of the operator failed, although no fault explains that")
+				}
+			})
+		})
+	})
+	return r
+}
+
+// tearDown stops everything. If an agent leaks a goroutine, synctest panics afterwards.
+func (o *operator) tearDown() {
+	o.abort()
+	for _, n := range slices.Concat(o.nodes, o.guests) {
+		n.kill()
+	}
+	o.playing.Wait()
+	o.app.stop()
+	o.users.Kill()
+	sleep(time.Minute) // for timeouts
+}

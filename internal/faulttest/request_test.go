@@ -1,0 +1,324 @@
+package faulttest
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// requestTimeout is how long a user waits for a response. Servers give up earlier.
+const requestTimeout = 40 * time.Second
+
+// A response is the outcome of an HTTP request or a DNS query.
+type response struct {
+	*user
+	request    string
+	node       *node
+	call, back time.Time
+
+	status int // 0 if no response arrived; then body is the error
+	header http.Header
+	body   string
+}
+
+func (r *response) String() string {
+	return fmt.Sprintf("%s at %s -> %d %.200q after %v", r.request, r.node, r.status, r.body, r.back.Sub(r.call).Round(time.Millisecond))
+}
+
+// agentFor returns the agent for the next request. Some requests for the servers go
+// through another datacenter.
+func (u *user) agentFor(local bool) *node {
+	switch {
+	case u.via != nil:
+		return u.via
+	case !local && !u.direct && u.rng.IntN(3) == 0:
+		return u.anyOf(u.nodes)
+	}
+	return u.anyOf(u.dc.nodes)
+}
+
+// exchange lets do talk to the agent of n, and records the outcome.
+func (u *user) exchange(n *node, request string, do func(context.Context, *process, *response) error) *response {
+	r := &response{user: u, request: request, node: n, call: time.Now(), body: "the agent is down"}
+	if p := n.process.Load(); p != nil {
+		ctx, cancel := context.WithTimeout(p.ctx, requestTimeout)
+		defer cancel()
+		if err := do(ctx, p, r); err != nil {
+			r.status, r.body = 0, err.Error()
+		}
+	}
+	r.back = time.Now()
+	u.tracef("%v", r)
+	return r
+}
+
+var (
+	discovery       = regexp.MustCompile(`^(catalog|health|query)`) // the paths that discovery_max_stale applies to
+	consistencyMode = regexp.MustCompile(`[?&](stale|max_stale|consistent|leader)`)
+)
+
+// send makes one HTTP request below /v1/. A body that is not a string is sent as JSON.
+func (u *user) send(method, path string, body any) *response {
+	u.sleep(between(u.rng, 0, u.pace))
+	n := u.agentFor(strings.HasPrefix(path, "agent/") || strings.HasPrefix(path, "event/"))
+	if n.dc != u.dc {
+		path = withQuery(path, "dc="+u.dc.name)
+	}
+	if u.StaleDiscovery && method == "GET" && discovery.MatchString(path) && !consistencyMode.MatchString(path) {
+		path = withQuery(path, "leader")
+	}
+	var data []byte
+	if text, ok := body.(string); ok || body == nil {
+		data = []byte(text)
+	} else {
+		data = must(json.Marshal(body))
+	}
+	req := must(http.NewRequest(method, n.url()+"/v1/"+path, bytes.NewReader(data)))
+	if u.secret != "" {
+		scheme := [][2]string{{"X-Consul-Token", ""}, {"Authorization", "Bearer "}}[u.id%2]
+		req.Header.Set(scheme[0], scheme[1]+u.secret)
+	}
+	for pair := range slices.Chunk(u.header, 2) {
+		req.Header.Set(pair[0], pair[1])
+	}
+	return u.exchange(n, fmt.Sprintf("%s /v1/%s %.200s", method, path, printable(data)), func(ctx context.Context, p *process, r *response) error {
+		resp, err := p.http.RoundTrip(req.WithContext(ctx))
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		b, err := io.ReadAll(resp.Body)
+		r.status, r.header, r.body = resp.StatusCode, resp.Header, string(b)
+		return err
+	})
+}
+
+func printable(b []byte) string { return strings.ToValidUTF8(string(b[:min(len(b), 200)]), "?") }
+
+func withQuery(path, param string) string {
+	if strings.Contains(path, "?") {
+		return path + "&" + param
+	}
+	return path + "?" + param
+}
+
+// sendDNS makes one DNS query. A name without a final dot is in the user's datacenter.
+// The status is 200, 404 for NXDOMAIN, or 500; the body has the records' data, sorted.
+func (u *user) sendDNS(name string, qtype uint16) *response {
+	u.sleep(between(u.rng, 0, u.pace))
+	n, transport := u.agentFor(dns.IsFqdn(name)), pick(u.rng, "udp", "udp", "tcp")
+	if !dns.IsFqdn(name) {
+		if n.dc != u.dc || u.rng.IntN(4) == 0 {
+			name += "." + u.dc.name
+		}
+		name += ".consul."
+	}
+	query := new(dns.Msg).SetQuestion(name, qtype).SetEdns0(1232, false)
+	return u.exchange(n, fmt.Sprint("DNS ", name, " ", dns.TypeToString[qtype]), func(ctx context.Context, _ *process, r *response) error {
+		conn, err := u.users.DialContext(ctx, transport, n.addr.String()+":8600")
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		m, _, err := (&dns.Client{Timeout: 10 * time.Second}).ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
+		if err != nil {
+			return err
+		}
+		var records []string
+		for _, rr := range m.Answer {
+			records = append(records, strings.TrimPrefix(rr.String(), rr.Header().String()))
+		}
+		slices.Sort(records)
+		r.status, r.body = map[int]int{dns.RcodeSuccess: 200, dns.RcodeNameError: 404}[m.Rcode], strings.Join(records, ", ")
+		if r.status == 0 {
+			r.status, r.body = 500, dns.RcodeToString[m.Rcode]
+		}
+		return nil
+	})
+}
+
+// failed reports whether the request ended in an error that a client would retry.
+func (r *response) failed() bool {
+	unsure := r.status == 403 && strings.Contains(r.body, "cannot be checked now")
+	return r.status == 0 || r.status == 500 || unsure
+}
+
+// definite returns r unless it failed. A failure is a violation in a calm cluster.
+func (r *response) definite() *response {
+	if !r.failed() {
+		return r
+	}
+	if r.calmFrom(r.call) {
+		r.checks(available).failf("%v", r)
+	}
+	panic(abandoned{})
+}
+
+// retried repeats a read that a fault has made fail, until it has a definite response.
+func (u *user) retried(read func() *response) *response {
+	for try := 1; ; try++ {
+		if r := read(); !r.failed() || r.calmFrom(r.call) || try == 5 {
+			return r.definite()
+		}
+		u.sleep(time.Duration(try) * 500 * time.Millisecond)
+	}
+}
+
+func (u *user) get(path string) *response {
+	return u.retried(func() *response { return u.send("GET", path, nil) })
+}
+
+func (u *user) dig(name string, qtype uint16) *response {
+	return u.retried(func() *response { return u.sendDNS(name, qtype) })
+}
+
+func (u *user) do(method, path string, body any) *response {
+	return u.send(method, path, body).definite()
+}
+
+func (u *user) put(path string, body any) *response { return u.do("PUT", path, body).ok() }
+func (u *user) delete(path string) *response        { return u.do("DELETE", path, nil).ok() }
+
+// code asserts the status.
+func (r *response) code(want int) *response {
+	if r.status == want {
+		return r
+	}
+	if r.status == 403 && !r.calmFrom(r.call) && (r.secret != r.root || r.node.dc != r.dcs[0] || r.dc != r.dcs[0]) {
+		panic(abandoned{}) // an agent that is cut off may not know the token or its policy yet
+	}
+	r.failf("%v; want status %d", r, want)
+	return nil
+}
+
+func (r *response) ok() *response { return r.code(200) }
+
+// is asserts the body of a successful response.
+func (r *response) is(want string) *response {
+	if strings.TrimSpace(r.ok().body) != want {
+		r.failf("%v; want %.300q", r, want)
+	}
+	return r
+}
+
+// has asserts the values at a path of the JSON body; see field.
+func (r *response) has(path string, want ...any) *response {
+	if got, want := r.field(path), strings.TrimSpace(fmt.Sprintln(want...)); got != want {
+		r.failf("%v; %s is %q, want %q", r, path, got, want)
+	}
+	return r
+}
+
+// field returns the values at a path of the JSON body, separated by spaces. A path is a
+// dot-separated list of keys and array indexes; "*" stands for all elements, "#" for
+// their number and "@" for the keys of an object.
+func (r *response) field(path string) string {
+	if r.status != 409 { // a transaction that was rolled back has a body, too
+		r.ok()
+	}
+	var root any
+	d := json.NewDecoder(strings.NewReader(r.body))
+	d.UseNumber()
+	if err := d.Decode(&root); err != nil {
+		r.failf("%v; %v", r, err)
+	}
+	values := []any{root}
+	for step := range strings.SplitSeq(path, ".") {
+		var next []any
+		for _, v := range values {
+			next = append(next, children(v, step)...)
+		}
+		values = slices.DeleteFunc(next, func(v any) bool { return v == nil })
+	}
+	return strings.TrimSpace(fmt.Sprintln(values...))
+}
+
+func children(v any, step string) (all []any) {
+	list, _ := v.([]any)
+	fields, _ := v.(object)
+	var keys []any
+	for _, key := range slices.Sorted(maps.Keys(fields)) {
+		keys, list = append(keys, key), append(list, fields[key])
+	}
+	switch i, err := strconv.Atoi(step); {
+	case step == "*":
+		return list
+	case step == "#":
+		return []any{len(list)}
+	case step == "@":
+		return keys
+	case err == nil && i < len(list):
+		return list[i : i+1]
+	}
+	return []any{fields[step]}
+}
+
+func (r *response) number(path string) uint64 {
+	n, err := strconv.ParseUint(r.field(path), 10, 64)
+	if err != nil {
+		r.failf("%v; %s: %v", r, path, err)
+	}
+	return n
+}
+
+// index returns the response's X-Consul-Index.
+func (r *response) index() uint64 {
+	n, err := strconv.ParseUint(r.header.Get("X-Consul-Index"), 10, 64)
+	if err != nil || n == 0 {
+		r.ok()
+		r.failf("%v; X-Consul-Index is %q", r, r.header.Get("X-Consul-Index"))
+	}
+	return n
+}
+
+// hasHeader asserts a response header.
+func (r *response) hasHeader(name, want string) *response {
+	if got := r.header.Get(name); got != want {
+		r.failf("%v; %s is %q, want %q", r, name, got, want)
+	}
+	return r
+}
+
+// watch makes a change while a blocking query waits for it, and returns the new state.
+// In a calm cluster, the query must return promptly after the change, and not before.
+func (u *user) watch(path string, change func()) *response {
+	modes := []string{"leader", "stale", "consistent"}
+	if strings.HasPrefix(path, "health/") || strings.HasPrefix(path, "catalog/") {
+		modes = append(modes, "cached", "cached")
+	}
+	before := u.get(path)
+	blocking := withQuery(path, fmt.Sprintf("index=%d&wait=20s&%s", before.index(), pick(u.rng, modes...)))
+	watcher, woken := u.fork().hurried(), make(chan *response, 1)
+	go func() {
+		defer close(woken)
+		attempt(func() { woken <- watcher.send("GET", blocking, nil) })
+	}()
+	u.sleep(between(u.rng, 300*time.Millisecond, 2*time.Second))
+	changing := time.Now()
+	change()
+	changed := time.Now()
+	r := <-woken
+	switch {
+	case r == nil:
+		panic(abandoned{})
+	case !u.calmFrom(before.call):
+		return u.get(path)
+	case r.definite().back.Before(changing):
+		u.failf("%v; it returned before anything had changed", r)
+	case r.index() <= before.index() || r.back.After(changed.Add(2*time.Second)):
+		u.failf("%v with index %d; want a prompt response with an index above %d", r, r.index(), before.index())
+	}
+	r.user = u
+	return r
+}

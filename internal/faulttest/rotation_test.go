@@ -1,0 +1,181 @@
+package faulttest
+
+import (
+	"bufio"
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"praetor/internal/agent/pki"
+	"praetor/internal/network"
+)
+
+// rotateKey replaces the gossip key. Afterwards, only the new one admits an agent.
+func rotateKey(in *incident) {
+	old, next := in.key, in.newKey()
+	keyring := func(method, key string) *response {
+		return in.send(method, "operator/keyring", object{"Key": key})
+	}
+	refused := func(r *response) {
+		if r.status == 200 {
+			in.failf("%v; want a rejection, because it would cut agents off", r)
+		}
+	}
+	refused(keyring("PUT", next))
+	if in.rng.IntN(2) == 0 { // an agent that gossip still lists as alive cannot be reached
+		n := in.dc.nodes[len(in.dc.nodes)-1]
+		heal := in.partition([]*node{n}, in.dc.servers, 8301)
+		if r := in.at(in.leader).send("POST", "operator/keyring", object{"Key": next}); r.status == 200 {
+			in.failf("%v; want an error, because %s does not have the key", r, n)
+		}
+		heal()
+		in.operator.awaitHealth()
+	}
+	in.insist(func() { keyring("POST", next).ok() })
+	refused(keyring("DELETE", old))
+	in.insist(func() { keyring("PUT", next).ok() })
+	in.insist(func() { keyring("DELETE", old).ok() })
+	in.key = next
+	if n := in.anyOf(in.nodes); in.rng.IntN(2) == 0 { // its configuration still has the old key
+		in.crash(n)
+		in.operator.restart(n)
+		in.operator.awaitHealth()
+	}
+	for _, dc := range in.dcs {
+		in.checks(revoked).shunned(in.guest(dc, false, func(n *node) { n.config["encrypt"] = old }), true)
+		in.insist(func() { in.in(dc).get("operator/keyring?local-only").has("*.Keys.@", next) })
+	}
+}
+
+// guest starts an agent that is not part of the cluster, with a changed configuration.
+func (in *incident) guest(dc *datacenter, server bool, change func(*node)) *node {
+	o := in.operator
+	n := in.newNode(dc, fmt.Sprint("guest", len(o.guests)+1), address(8, len(o.guests)+1), server)
+	o.guests = append(o.guests, n)
+	n.configure()
+	change(n)
+	n.mayExit.Store(true)
+	in.note("  start %s at %v in %s", n, n.addr, dc.name)
+	n.start()
+	return n
+}
+
+// shunned checks that a guest can read nothing and, if it lacks the key, cannot join.
+func (u *user) shunned(guest *node, lacksKey bool) {
+	u.sleep(3 * time.Second)
+	if r := u.at(guest).send("GET", "kv/"+baselineKey+"?stale", nil); r.status == 200 {
+		u.failf("%v; that agent must have no access", r)
+	}
+	u.within(syncTime, func() { u.in(guest.dc).get("agent/members").ok() })
+	if r := u.in(guest.dc).get("agent/members"); lacksKey && strings.Contains(r.body, guest.name) {
+		u.failf("%v; %s must not be able to join", r, guest)
+	}
+	guest.kill()
+	if !lacksKey {
+		u.within(recoveryTime, func() {
+			u.in(guest.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
+			u.in(guest.dc).get("agent/members").has("#", len(guest.dc.nodes))
+		})
+	}
+}
+
+// startStranger starts an agent that lacks the gossip key or a valid certificate.
+func startStranger(in *incident) {
+	u := in.checks(authorized)
+	if !certified(in.layout) || in.rng.IntN(3) == 0 {
+		u.shunned(in.guest(in.dc, false, func(n *node) {
+			if n.config["encrypt"] = in.newKey(); in.rng.IntN(2) == 0 {
+				delete(n.config, "encrypt")
+			}
+		}), true)
+		return
+	}
+	u.shunned(in.guest(in.dc, false, func(n *node) {
+		trusted := in.cas
+		in.addCA()
+		n.installCertificates()
+		in.cas = trusted
+	}), false)
+}
+
+// rotateTokens gives the agents new tokens over HTTP, and deletes the old ones. Their
+// files keep the old ones, which must not come back with a reload or a restart.
+func rotateTokens(in *incident) {
+	purpose, kind, nodes := "dns", "dns", in.nodes
+	if n := in.anyOf(in.nodes); in.DefaultToken && in.rng.IntN(2) == 0 {
+		purpose, kind = "default", "default"
+	} else if !n.server {
+		purpose, kind, nodes = n.name, "agent", []*node{n}
+	} else if n.dc != in.dcs[0] {
+		purpose, kind, nodes = "replication", "replication", n.dc.servers
+	}
+	in.note("  the %s token of %v", kind, nodes)
+	old, next := in.token(purpose), in.random.UUID()
+	n, service := pick(in.rng, nodes...), "public-"+next
+	if kind == "default" {
+		in.at(n).as("").put("agent/service/register", object{"Name": service, "Check": object{"TTL": "1h"}})
+	}
+	in.operator.createAgentToken(purpose, next)
+	in.tokens[purpose] = next
+	in.sleep(3 * time.Second) // for the other datacenter to copy it
+	for _, n := range nodes {
+		in.at(n).put("agent/token/"+kind, object{"Token": next})
+	}
+	in.sleep(time.Second) // for requests in flight
+	in.in(in.dcs[0]).delete("acl/token/" + accessorOf(old))
+	if in.reload(n); in.rng.IntN(2) == 0 {
+		in.crash(n)
+		in.operator.restart(n)
+	}
+	in.within(time.Minute, func() { in.at(n).get("acl/explain?as="+kind).has("AccessorID", accessorOf(next)) })
+	if kind == "default" { // the service has no token of its own, so it follows the agent's
+		in.at(n).put("agent/check/warn/service:"+service, nil)
+		in.within(fullSync, func() { in.at(n).get("health/checks/"+service).has("*.Status", "warning") })
+	}
+}
+
+// rotateCertificates moves all agents to a new CA with three rounds of reloads.
+func rotateCertificates(in *incident) {
+	everywhere := func(install func(*node)) {
+		for _, n := range shuffled(in.rng, in.nodes) {
+			install(n)
+			in.reload(n)
+		}
+	}
+	oldCert := in.userCert
+	in.addCA()
+	everywhere(func(n *node) { n.installCAs() })
+	everywhere((*node).installCertificates)
+	in.pkiMu.Lock()
+	in.cas = in.cas[len(in.cas)-1:]
+	in.userCert = issue(in.cas[0], "user")
+	in.pkiMu.Unlock()
+	everywhere(func(n *node) { n.installCAs() })
+
+	n := in.anyOf(in.nodes)
+	if err := in.tryHTTPS(n, in.userCert); err != nil {
+		in.failf("HTTPS at %s with the new CA: %v", n, err)
+	}
+	for _, cert := range []*tls.Certificate{oldCert, {}} {
+		if in.tryHTTPS(n, cert) == nil {
+			in.checks(revoked).failf("%s serves a user without a certificate from the new CA", n)
+		}
+	}
+}
+
+// tryHTTPS makes a request on a new connection, and verifies the agent's certificate.
+func (in *incident) tryHTTPS(n *node, cert *tls.Certificate) error {
+	conn, err := network.DialTLS(in.ctx, in.users, n.addr.String()+":8501", &tls.Config{
+		RootCAs:              pki.Pool(in.cas[0].Leaf),
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil },
+	})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "GET /v1/status/leader HTTP/1.0\r\n\r\n")
+	_, err = http.ReadResponse(bufio.NewReader(conn), nil)
+	return err
+}

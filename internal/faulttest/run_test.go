@@ -1,0 +1,200 @@
+package faulttest
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// An invariant is something that users may rely on.
+type invariant string
+
+const (
+	linearizable invariant = "histories are linearizable"
+	durable      invariant = "no acknowledged write is lost"
+	appliedOnce  invariant = "no write is applied twice"
+	oneHolder    invariant = "a lock never has two holders"
+	neverAbsent  invariant = "no read reports long-committed data as absent"
+	boundedStale invariant = "a stale read is no older than its bound"
+	revoked      invariant = "a revoked credential stops working within its bound"
+	authorized   invariant = "a credential grants exactly its permissions"
+	available    invariant = "a request succeeds if a healthy server is reachable"
+	recovers     invariant = "the cluster becomes healthy after the faults end"
+	staysUp      invariant = "an agent does not stop without a reason"
+	documented   invariant = "the API behaves as documented"
+)
+
+// A violation is evidence that an invariant does not hold.
+type violation struct {
+	invariant invariant
+	detail    string
+}
+
+// A run is one seed's execution: its timeline, and the first violation.
+type run struct {
+	layout
+	seed  uint64
+	dir   string // for the agents' files
+	began time.Time
+	logs  io.Writer // receives the agents' logs; may be nil
+
+	ctx   context.Context // ends with the run, or at the first violation
+	abort context.CancelFunc
+
+	mu        sync.Mutex
+	schedule  []string  // what the operator has done
+	injected  []string  // the names of the faults so far
+	calmSince time.Time // when the cluster last became healthy; zero during a fault
+	rewinds   int       // odd while a restore or a recovery may discard writes
+	facts     []*fact
+	failure   *failure
+}
+
+// A failure is a violation with the requests that led to it.
+type failure struct {
+	violation
+	at    time.Duration
+	trace []string
+	known *knownFailure
+}
+
+func (r *run) now() time.Duration { return time.Since(r.began) }
+
+func (r *run) stamp(format string, args ...any) string {
+	return fmt.Sprintf("%8.3fs  ", r.now().Seconds()) + fmt.Sprintf(format, args...)
+}
+
+// note adds a line to the fault schedule.
+func (r *run) note(format string, args ...any) {
+	line := r.stamp(format, args...)
+	r.locked(func() {
+		if r.ctx.Err() == nil {
+			r.schedule = append(r.schedule, line)
+		}
+	})
+	if r.logs != nil {
+		fmt.Fprintln(r.logs, line)
+	}
+}
+
+func (r *run) locked(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f()
+}
+
+// report records a violation and ends the run.
+func (r *run) report(v violation, trace []string) {
+	r.locked(func() {
+		if r.ctx.Err() != nil {
+			return
+		}
+		f := &failure{v, r.now(), trace, r.known(v)}
+		if r.failure = f; f.known == nil || !f.known.harmless {
+			r.abort()
+		}
+	})
+}
+
+// calmFrom reports whether the cluster has been healthy and free of faults ever since t.
+func (r *run) calmFrom(t time.Time) (calm bool) {
+	r.locked(func() { calm = !r.calmSince.IsZero() && !r.calmSince.After(t) })
+	return calm
+}
+
+// hasInjected reports whether the run has had the fault with this name so far.
+func (r *run) hasInjected(fault string) (had bool) {
+	r.locked(func() { had = slices.Contains(r.injected, fault) })
+	return had
+}
+
+// disturb marks the beginning of a fault.
+func (r *run) disturb() { r.locked(func() { r.calmSince = time.Time{} }) }
+
+// rewind runs f, which may legitimately discard recent writes. The stories that overlap
+// it are not judged, but the facts from before it must survive.
+func (r *run) rewind(f func()) {
+	r.locked(func() { r.rewinds++ })
+	defer r.locked(func() { r.rewinds++ })
+	f()
+}
+
+// logger returns an agent's log, with the run's time.
+func (r *run) logger(name string) *slog.Logger {
+	if r.logs == nil {
+		return slog.New(slog.DiscardHandler)
+	}
+	return slog.New(slog.NewTextHandler(logWriter{r, name}, &slog.HandlerOptions{
+		Level: slog.LevelDebug,
+		ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+			if a.Key == slog.TimeKey {
+				return slog.Attr{}
+			}
+			return a
+		},
+	}))
+}
+
+type logWriter struct {
+	*run
+	name string
+}
+
+func (w logWriter) Write(b []byte) (int, error) {
+	return io.WriteString(w.logs, w.stamp("    %s %s", w.name, b))
+}
+
+// explain describes the run's failure for a person who has to repeat it.
+func (r *run) explain() string {
+	f := r.failure
+	return fmt.Sprintf("seed %d violates %q at %.3fs:\n%s\n\ncluster: %+v\n\nfault schedule:\n%s\n\nthe user's last requests:\n%s\n\n"+
+		"to repeat it, with the agents' logs (goroutine order may differ, so use -count if it passes):\n"+
+		"  go test ./internal/faulttest -run TestRandomFaults -from %d -seeds 1 -logs",
+		r.seed, f.invariant, f.at.Seconds(), f.detail, r.layout, strings.Join(r.schedule, "\n"), strings.Join(f.trace, "\n"), r.seed)
+}
+
+// scratchDir returns a directory for the agents' small files. They are synced often,
+// so it is in memory if the system has such a file system.
+func scratchDir() string {
+	if dir, err := os.MkdirTemp("/dev/shm", "praetor-"); err == nil {
+		return dir
+	}
+	return must(os.MkdirTemp("", "praetor-"))
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
+
+func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
+
+func shuffled[T any](rng *rand.Rand, list []T) []T {
+	list = append([]T(nil), list...)
+	rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list
+}
+
+func between(rng *rand.Rand, lo, hi time.Duration) time.Duration {
+	return lo + time.Duration(rng.Int64N(int64(hi-lo)+1))
+}
+
+func toInt(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
