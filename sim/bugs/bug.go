@@ -16,7 +16,7 @@ type Bug struct {
 	Rule    string // what the code promises and the slip breaks
 	Section string // where that is written: of a paper, or of the book
 	Checker string // the simulator's rule that should see it, as a Failure names it
-	Scope   string // what search is told to play: raft, swim, kv, catalog, locks, datacenters, access, long, stores, routine, disk or sim; "": everything
+	Scope   string // what search is told to play: raft, swim, kv, catalog, locks, datacenters, access, long, stores, routine, disk, sim or agent; "": everything
 	Rare    string // why it is seldom seen, and nobody need catch it in a short look; "" of most
 	Story   string // a scenario in which Checker is the first to see it; "" of most
 	Edits   []Edit
@@ -34,7 +34,7 @@ var files embed.FS
 // scopes are the words for Bug.Scope. Those that search does not know as an
 // -only are played with everything: faults of the disk show in what is read
 // back, and those of the simulator anywhere.
-var scopes = []string{"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine", "sim"}
+var scopes = []string{"raft", "disk", "swim", "kv", "catalog", "locks", "datacenters", "access", "long", "stores", "routine", "sim", agentScope}
 
 // All returns the bugs, by scope and then by name.
 func All() ([]Bug, error) { return In(files) }

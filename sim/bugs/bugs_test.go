@@ -38,11 +38,15 @@ func mustAll(t *testing.T) []Bug {
 // withBlind returns all bugs, also those that nobody may tune the search for.
 func withBlind(t *testing.T) []Bug {
 	t.Helper()
-	blind, err := load("blind")
-	if err != nil {
-		t.Fatal(err)
+	all := mustAll(t)
+	for _, dir := range []string{"blind", "agents/tuning", "agents/blind"} {
+		more, err := load(dir)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, more...)
 	}
-	return append(mustAll(t), blind...)
+	return all
 }
 
 func TestEveryBugStillApplies(t *testing.T) {

@@ -18,6 +18,8 @@ type workshop struct {
 	root  string        // of the module
 	dir   string        // for what is built; removed in the end
 	spent time.Duration // of CPU time, by what was run
+
+	agents bool // build and run the fault tests of whole agents instead of the simulator
 }
 
 // openWorkshop finds the module that the command was started in, and makes a
@@ -50,13 +52,17 @@ func (w *workshop) read(file string) ([]byte, error) {
 
 // build builds a simulator with some files in the place of the project's.
 func (w *workshop) build(ctx context.Context, name string, files map[string]string) (program, error) {
+	if w.agents {
+		return w.buildTo(ctx, filepath.Join(w.dir, name), files, faultTests)
+	}
 	return w.buildTo(ctx, filepath.Join(w.dir, name), files, native)
 }
 
 // target is a main package, and what the go command needs to build it.
 type target struct {
-	pkg string
-	env []string
+	pkg  string
+	env  []string
+	test bool // build the package's tests instead
 }
 
 // native is the simulator for this machine.
@@ -69,7 +75,11 @@ func (w *workshop) buildTo(ctx context.Context, file string, files map[string]st
 	if err != nil {
 		return p, err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-overlay", overlay, "-o", p.file, t.pkg)
+	args := []string{"build"}
+	if t.test {
+		args = []string{"test", "-c", "-vet=off"}
+	}
+	cmd := exec.CommandContext(ctx, "go", append(args, "-overlay", overlay, "-o", p.file, t.pkg)...)
 	cmd.Dir, cmd.Env = w.root, append(os.Environ(), t.env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return p, fmt.Errorf("bugs: build: %w\n%s", err, out)
@@ -155,6 +165,9 @@ func (f *finding) first() *failure {
 
 // search plays random scenarios until one fails.
 func (w *workshop) search(ctx context.Context, p program, scope string, from, seeds uint64) (finding, error) {
+	if w.agents {
+		return w.searchAgents(ctx, p, from, seeds)
+	}
 	args := []string{"search", "-json", "-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds)}
 	if only := onlyOf(scope); only != "" {
 		args = append(args, "-only", only)

@@ -126,6 +126,10 @@ func (c Command) hunt(ctx context.Context, all []Bug, m *Matrix, h hunter, quiet
 	}
 	defer w.close()
 	h.workshop = w
+	if w.agents, err = inAgents(all); err != nil {
+		return err
+	}
+	h.skip = h.skip || w.agents
 	c.progress("the code without a bug")
 	if err := h.prepare(ctx, all); err != nil {
 		return err

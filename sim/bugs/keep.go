@@ -21,7 +21,7 @@ func Build(ctx context.Context, out string) (missing []string, err error) {
 
 // BuildWasm is like [Build], but compiles the main package pkg for a browser.
 func BuildWasm(ctx context.Context, out, pkg string) (missing []string, err error) {
-	return buildAll(ctx, "", out, target{pkg, []string{"GOOS=js", "GOARCH=wasm"}})
+	return buildAll(ctx, "", out, target{pkg: pkg, env: []string{"GOOS=js", "GOARCH=wasm"}})
 }
 
 func buildAll(ctx context.Context, dir, out string, t target) (missing []string, err error) {

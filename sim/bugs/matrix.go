@@ -68,7 +68,7 @@ const textHead = "bug                               section                     
 // text returns the line of a bug.
 func (k Kill) text() string {
 	seeds, by := "-", "nobody"
-	if k.Virtual == 0 {
+	if k.Virtual == 0 && k.Bug.Scope != agentScope {
 		by = "not searched for"
 	}
 	if k.Seeds > 0 {
