@@ -16,27 +16,36 @@ import (
 	"praetor/api"
 )
 
-// firstRelease is the oldest commit whose data the current program can open,
-// and whose agents can run in the same cluster.
-const firstRelease = "5b49a2a8e18e2fe425e42dd0658a0468110b954d"
+// The releases are the commits whose data the current program can open, and whose agents
+// can run in the same cluster.
+const (
+	firstRelease  = "5b49a2a8e18e2fe425e42dd0658a0468110b954d"
+	secondRelease = "c8ec05a723e55bdd7a4104f78e66143075811bdf"
+)
 
-var errNoHistory = errors.New("this clone has no commit " + firstRelease + ", the first release, which is built here to run beside today's program: get it with 'git fetch --unshallow'")
+var errNoHistory = errors.New("this clone lacks the commit of a release, which is built here to run beside today's program: get it with 'git fetch --unshallow'")
 
-// oldBinary is the program of the first release, built once from the history of
-// this repository. With the flag, the next build can use the cache.
-var oldBinary = sync.OnceValues(func() (string, error) {
+// oldBinaries returns the program of each release, built once.
+var oldBinaries = map[string]func() (string, error){
+	firstRelease:  sync.OnceValues(func() (string, error) { return buildRelease(firstRelease) }),
+	secondRelease: sync.OnceValues(func() (string, error) { return buildRelease(secondRelease) }),
+}
+
+// buildRelease builds a commit from the history of this repository. With -trimpath, the
+// next build can use the cache.
+func buildRelease(commit string) (string, error) {
 	today, err := binary()
 	if err != nil {
 		return "", err
 	}
-	if exec.Command("git", "cat-file", "-e", firstRelease+"^{commit}").Run() != nil {
+	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
 		return "", errNoHistory
 	}
-	source := filepath.Join(filepath.Dir(today), "first-release")
-	path := filepath.Join(source, "first-praetor")
+	source := filepath.Join(filepath.Dir(today), commit)
+	path := filepath.Join(source, "old-praetor")
 	for _, line := range [][]string{
 		{"mkdir", source},
-		{"git", "-C", "../..", "archive", "-o", source + ".tar", firstRelease},
+		{"git", "-C", "../..", "archive", "-o", source + ".tar", commit},
 		{"tar", "-x", "-f", source + ".tar", "-C", source},
 		{"go", "build", "-C", source, "-trimpath", "-o", path, "./cmd/praetor"},
 	} {
@@ -45,17 +54,17 @@ var oldBinary = sync.OnceValues(func() (string, error) {
 		}
 	}
 	return path, nil
-})
+}
 
-// oldProgram returns the program of the first release. Without the repository's
-// history it skips the test, except in CI.
-func oldProgram(t *testing.T) string {
+// oldProgram returns the program of a release. Without the repository's history it skips
+// the test, except in CI.
+func oldProgram(t *testing.T, release string) string {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("building the first release takes half a minute of CPU time")
+		t.Skip("building a release takes half a minute of CPU time")
 	}
 	program(t)
-	path, err := oldBinary()
+	path, err := oldBinaries[release]()
 	if err == errNoHistory && os.Getenv("CI") == "" {
 		t.Skip(err)
 	}
@@ -63,6 +72,13 @@ func oldProgram(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// forEachRelease runs a subtest for each release.
+func forEachRelease(t *testing.T, test func(t *testing.T, release string)) {
+	for _, release := range []string{firstRelease, secondRelease} {
+		t.Run(release[:7], func(t *testing.T) { test(t, release) })
+	}
 }
 
 // restart stops an agent cleanly, and starts it again with another program.
@@ -146,10 +162,12 @@ func within(old, now any) bool {
 	return old == now
 }
 
-// The first release writes a log and a snapshot, which the current program must
+// A release writes a log and a snapshot, which the current program must
 // open, and then the other way round.
-func TestDataOfTheFirstReleaseCanBeRead(t *testing.T) {
-	old, dir, ip := oldProgram(t), t.TempDir(), ownAddrs(t, 1)[0]
+func TestDataOfEachReleaseCanBeRead(t *testing.T) { forEachRelease(t, exchangeData) }
+
+func exchangeData(t *testing.T, release string) {
+	old, dir, ip := oldProgram(t, release), t.TempDir(), ownAddrs(t, 1)[0]
 	p := startProcess(t, &process{t: t, ip: ip, program: old, args: []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip, "-data-dir=" + dir}})
 	answers := furnish(p.ready())
 	snapshots := func() int {
@@ -183,7 +201,7 @@ func TestDataOfTheFirstReleaseCanBeRead(t *testing.T) {
 // release does not know. The first release must refuse that log without
 // damaging it, and must accept the backup in a new cluster.
 func TestABackupLeadsBackToTheFirstRelease(t *testing.T) {
-	old, dir, ip := oldProgram(t), t.TempDir(), ownAddrs(t, 1)[0]
+	old, dir, ip := oldProgram(t, firstRelease), t.TempDir(), ownAddrs(t, 1)[0]
 	args := []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip}
 	p := start(t, ip, append(slices.Clip(args), "-data-dir="+dir)...).ready()
 	p.must(200, "PUT", "/v1/kv/app/a", "kept")
@@ -212,11 +230,13 @@ func TestABackupLeadsBackToTheFirstRelease(t *testing.T) {
 }
 
 // TestRollingUpgradeAndBack upgrades the servers of a cluster one by one, and
-// then a client agent, while clients write. Then it goes back to the first
+// then a client agent, while clients write. Then it goes back to the old
 // release. In between, servers of each release lead servers of the other. They have
 // a gossip key, so those of today speak TLS with each other.
-func TestRollingUpgradeAndBack(t *testing.T) {
-	old := oldProgram(t)
+func TestRollingUpgradeAndBack(t *testing.T) { forEachRelease(t, upgradeAndBack) }
+
+func upgradeAndBack(t *testing.T, release string) {
+	old := oldProgram(t, release)
 	key := "-encrypt=" + newKey(t)
 	ps := clusterOf(t, old, 3, key)
 	ip := ownAddrs(t, 1)[0]
@@ -264,7 +284,7 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 		}
 		client.restart(next)
 		for _, p := range ps {
-			p.takesPlainText(next == old)
+			p.takesPlainText(next == old && release == firstRelease)
 			eventually(t, func() string {
 				if got := get[[]api.CatalogService](p, "/v1/catalog/service/web?stale"); len(got) != 1 {
 					return fmt.Sprintf("%s knows %d instances of the client's service", p.ip, len(got))
