@@ -44,6 +44,9 @@
 //     datacenter get into it, or out of it: federation.go. Names in other datacenters,
 //     and queries that fail over: package lookup.
 //
+// Sockets, name lookups, random numbers and the disk of the log come from [Options], so
+// that package faulttest can run whole clusters of agents under injected faults.
+//
 // # Invariants
 //
 //   - With a key, gossip is authenticated before it is parsed, and no key gets into a

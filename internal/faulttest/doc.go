@@ -26,6 +26,10 @@
 // that finishes leaves facts, such as "this key exists" or "this token is revoked", which
 // are verified again after restarts and at the end.
 //
+// In a report, s12 is the second machine of dc1 and a server, and c24 is the fourth of dc2
+// and a client agent. A seed that hits a bug listed in known_test.go prints its report too,
+// but is skipped instead of failing.
+//
 // Go does not fix the order of goroutines, so a seed usually repeats its run, but not
 // always. Assert only what must hold under every order.
 //
@@ -35,7 +39,7 @@
 //	known_test.go     bugs that the tests find and that are not fixed yet
 //	cluster_test.go   the clusters; node_test.go and disk_test.go crash their machines
 //	operator_test.go  the course of a run, and the bounds on failover and recovery
-//	faults_test.go    the list of accidents, procedures and mistakes
+//	faults_test.go    the accidents, procedures and mistakes, with their names for -fault
 //	stories_test.go   the list of stories; user_test.go and request_test.go play them
 //
 // To add a fault or a story, write a function and put it into its list. That changes what

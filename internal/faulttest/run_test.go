@@ -97,7 +97,7 @@ func (r *run) report(v violation, trace []string) {
 			return
 		}
 		f := &failure{v, r.now(), trace, r.known(v)}
-		if r.failure = f; f.known == nil || !f.known.harmless {
+		if r.failure = f; f.known == nil || !f.known.transient {
 			r.abort()
 		}
 	})
