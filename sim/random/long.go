@@ -44,7 +44,7 @@ func (r *randomScenario) edits() {
 	r.line("servers 3 snapshot=%d", 20+r.rand.IntN(100))
 	r.line("agents 2")
 	r.line("network delay=%dms jitter=%dms", r.rand.IntN(10), 1+r.rand.IntN(40))
-	r.line("expect members 5 alive")
+	r.line("expect members 5 alive within 90s")
 	r.line("lookups 1 think=1s queries=1")
 	o := &operator{randomScenario: r, now: 10 * time.Second, pause: 100 * time.Millisecond, tampers: true, registered: map[string]bool{}}
 	for o.now < time.Minute {

@@ -21,7 +21,7 @@ func (r *randomScenario) routine() {
 	if r.rand.IntN(4) == 0 { // a delay is a fault, under which some rules judge nothing
 		r.line("network delay=%dms jitter=%dms", r.rand.IntN(3), 1+r.rand.IntN(3))
 	}
-	r.line("expect members %d alive", n+2)
+	r.line("expect members %d alive within 90s", n+2) // a missed update waits for a push-pull
 	r.line("expect health a1 passing")
 	r.line("expect health a2 passing")
 	c.clients = fmt.Sprintf("clients 2 keys=3 think=%dms", pick(r, 100, 500))
