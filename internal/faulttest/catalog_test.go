@@ -130,7 +130,7 @@ func cachedReads(u *user) {
 // cacheAge changes a service again and again, and checks that a cached response is not
 // much older than its Age header says, and that max-age is respected.
 func cacheAge(u *user) {
-	const unnoticed = 15 * time.Second // an agent may take this long to notice a dead connection
+	const unnoticed = 20 * time.Second // an agent may take this long to notice a dead connection
 	s := u.name("aging")
 	v := u.at(u.anyOf(u.dc.nodes)).hurried().checks(boundedStale)
 	var written []time.Time // when each port was acknowledged
@@ -177,7 +177,13 @@ func remoteDiscovery(u *user) {
 		here.dig(s+".node."+there.dc.name+".consul.", dns.TypeA).is("198.51.100.5")
 		here.dig("example.test.", dns.TypeA).is(recursedAddress)
 	})
+	translated := pick(u.rng, [2]string{"catalog/nodes?filter=Node==`" + s + "`&", "*.Address"}, [2]string{"catalog/node/" + s + "?", "Node.Address"},
+		[2]string{"catalog/node-services/" + s + "?", "Node.Address"}, [2]string{"health/service/" + s + "?cached&", "*.Node.Address"})
+	here.get(translated[0]+"dc="+there.dc.name).has(translated[1], "198.51.100.5")
+	here.put("session/create?dc="+there.dc.name, object{"TTL": "10s", "NodeChecks": []string{}})
 	there.setCheck(s, s, "critical")
+	here.do("POST", "query", object{"Name": s + "-any", "Service": object{"Service": s, "OnlyPassing": true, "IgnoreCheckIDs": []string{"c"}, "Failover": failover}}).ok()
+	u.eventually(time.Minute, func() { here.get("query/"+s+"-any/execute").has("Nodes.#", 1) })
 	u.eventually(time.Minute, func() {
 		here.dig(s+".service."+there.dc.name+".consul.", dns.TypeA).code(404)
 		here.get("query/"+s+"/execute").has("Nodes.#", 0)

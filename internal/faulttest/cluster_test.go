@@ -142,6 +142,7 @@ func (n *node) configure() {
 		"bind_addr": n.addr, "client_addr": n.addr, "translate_wan_addrs": true,
 		"retry_join": []string{n.dc.name + ".test"}, "retry_interval": "3s",
 		"dns_config": object{"use_cache": n.CacheDNS}, "recursors": []string{n.app.addr.String()},
+		"http_config": object{"block_endpoints": []string{"/v1/kv/blocked"}},
 	}
 	if n.StaleDiscovery {
 		n.config["discovery_max_stale"] = "1h"
@@ -166,9 +167,15 @@ func (n *node) configure() {
 }
 
 func (n *node) configureACL() {
-	tokens := object{"dns": n.token("dns"), "config_file_service_registration": n.token("files"), "agent_recovery": "recover-" + n.name}
+	tokens := object{"dns": n.token("dns"), "config_file_service_registration": n.token("files")}
+	if n.hasRecoveryToken() {
+		tokens["agent_recovery"] = "recover-" + n.name
+	}
 	if n.DefaultToken {
 		tokens["default"] = n.token("default")
+		if n.seed%2 == 0 {
+			delete(tokens, "dns") // then the default token serves DNS
+		}
 	}
 	switch {
 	case !n.server:
@@ -184,6 +191,8 @@ func (n *node) configureACL() {
 		"enable_token_persistence": true, "enable_token_replication": n.CopyTokens, "enable_key_list_policy": true,
 	}
 }
+
+func (n *node) hasRecoveryToken() bool { return n.addr.As4()[3]%2 == 0 }
 
 const certificateLifetime = 365 * 24 * time.Hour
 

@@ -148,6 +148,18 @@ func (u *user) insert(key, value string) (r *response) {
 	return r
 }
 
+// deleteOnce checks that a key is gone if its deletion was acknowledged.
+func deleteOnce(u *user) {
+	u = u.hurried().checks(durable)
+	u.concurrently(3, func(u *user, client int) {
+		key := fmt.Sprint("kv/", u.name("deleted"), client)
+		u.put(key, "")
+		u.sleep(between(u.rng, 0, 2*time.Second))
+		u.delete(key + pick(u.rng, "", "?recurse"))
+		u.remember(nil, func(u *user) { u.get(key).code(404) })
+	})
+}
+
 // sessionTTL is the shortest TTL that a session may have.
 const sessionTTL = 10 * time.Second
 

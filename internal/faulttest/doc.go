@@ -14,7 +14,7 @@
 // # A run
 //
 // A seed selects a cluster (servers, client agents, one or two datacenters, ACLs, TLS)
-// and three episodes of faults. Meanwhile, users play stories: short sequences of
+// and four episodes of faults. Meanwhile, users play stories: short sequences of
 // requests whose responses the documentation guarantees.
 //
 //	operator  set up | calm | faults, heal | calm | faults, heal | calm | ... | audit

@@ -82,7 +82,8 @@ func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
 		}
 		plan = append(plan, e)
 	}
-	return plan
+	// Procedures are quick, and each covers code that nothing else does.
+	return slices.Insert(plan, rng.IntN(len(plan)), episode{faults: []fault{draw(procedures)}})
 }
 
 // impair applies a rule to the packets from each of some nodes to each of the others,

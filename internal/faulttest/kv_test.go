@@ -72,14 +72,18 @@ func longWait(u *user) {
 // largeValues needs both protocols between agents: short frames and HTTP/2.
 func largeValues(u *user) {
 	key := "kv/" + u.name("large")
-	value := strings.Repeat("0123456789abcdef", pick(u.rng, 100, 4200, 4200, 20_000))
+	value := strings.Repeat("0123456789abcdef", pick(u.rng, 100, 4200, 4200, 30_000))
 	u.put(key, value).is("true")
 	if u.rng.IntN(8) == 0 {
 		u.do("PUT", key, strings.Repeat("x", 512<<10+1)).code(413)
 	}
 	u.get(key + "?raw").is(value)
 	u.get(key+"?recurse").has("0.Value", encode(value))
-	u.delete(key)
+	if len(value) > 400_000 { // together more than one frame
+		u.put(key+"2", value)
+		u.at(u.dc.nodes[len(u.dc.nodes)-1]).get(key+"?recurse").has("1.Value", encode(value))
+	}
+	u.delete(key + "?recurse")
 }
 
 func transaction(u *user) {
@@ -133,6 +137,13 @@ func sessionLocks(u *user) {
 	second := u.externalSession(object{"Behavior": "delete", "LockDelay": "0s"})
 	u.get("session/info/"+first).has("*.Name", "first").has("*.Behavior", "release").has("*.LockDelay", 0)
 	u.get("session/node/"+u.name("holder")).has("#", 2)
+	u.put("catalog/register", object{"Node": key, "Address": "192.0.2.2", "Checks": []object{{"CheckID": "serfHealth", "Status": "passing"}, {"CheckID": "up", "Status": "passing"}}})
+	if r := u.send("PUT", "session/create", object{"Node": key, "Checks": []string{"up"}}); r.status == 200 {
+		if r = u.get("session/info/" + r.field("ID")); r.field("#") == "1" && !strings.Contains(r.field("0.NodeChecks.*"), "serfHealth") {
+			u.failf("%v; the legacy field Checks adds to serfHealth", r)
+		}
+	}
+	u.put("catalog/deregister", object{"Node": key})
 	u.put("kv/"+key+"?acquire="+first, "1").is("true")
 	u.checks(oneHolder).put("kv/"+key+"?acquire="+second, "2").is("false")
 	u.checks(oneHolder).put("kv/"+key+"?release="+second, "2").is("false")

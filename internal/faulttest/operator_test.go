@@ -19,7 +19,7 @@ type operator struct {
 	guests  []*node // agents that are not part of the cluster
 }
 
-// episodes is how many times a run goes from healthy through faults back to healthy.
+// episodes is how many random episodes a run has, apart from one procedure.
 const episodes = 3
 
 // conduct plays a whole run.
@@ -101,6 +101,13 @@ func (o *operator) setUp() {
 	o.declareCalm()
 }
 
+// The rules of the agents' tokens for DNS, and for requests without a token.
+const (
+	dnsRules = `node_prefix "" { policy = "read" } node_prefix "private-" { policy = "deny" } query_prefix "" { policy = "read" }
+		service_prefix "" { policy = "read" } service_prefix "private-" { policy = "deny" } `
+	defaultRules = `key_prefix "public-" { policy = "write" } service_prefix "public-" { policy = "write" } `
+)
+
 // createAgentToken creates the token for a purpose, or for the agent of that name.
 func (o *operator) createAgentToken(purpose, secret string) {
 	u := o.in(o.dcs[0])
@@ -109,10 +116,11 @@ func (o *operator) createAgentToken(purpose, secret string) {
 	case i >= 0:
 		token["NodeIdentities"] = []object{{"NodeName": purpose, "Datacenter": o.nodes[i].dc.name}}
 	case purpose == "dns":
-		token["Policies"] = u.policy(secret, `node_prefix "" { policy = "read" } query_prefix "" { policy = "read" }
-			service_prefix "" { policy = "read" } service_prefix "private-" { policy = "deny" } node_prefix "private-" { policy = "deny" }`)
+		token["Policies"] = u.policy(secret, dnsRules)
+	case purpose == "default" && o.seed%2 == 0:
+		token["Policies"] = u.policy(secret, defaultRules+dnsRules)
 	case purpose == "default":
-		token["Policies"] = u.policy(secret, `key_prefix "public-" { policy = "write" } service_prefix "public-" { policy = "write" }`)
+		token["Policies"] = u.policy(secret, defaultRules)
 	case purpose == "files":
 		token["Policies"] = u.policy(secret, `service_prefix "file-" { policy = "write" }`)
 	default:
@@ -136,7 +144,14 @@ func (o *operator) endure(e episode) {
 		}
 		at := &incident{operator: o, user: o.in(dc), alone: len(e.faults) == 1}
 		at.leader = at.findLeader()
-		for _, tell := range []func(*user){register, insertOnce, freshReads, contend, boundStaleness}[:5-2*min(i, 1)] {
+		tells := []func(*user){register, insertOnce, freshReads, deleteOnce}
+		if i == 0 && e.duration > 0 {
+			tells = append(tells, contend, boundStaleness, cacheAge, flappingCheck)
+			if o.acl() {
+				tells = append(tells, revocation)
+			}
+		}
+		for _, tell := range tells {
 			o.launch(func(u *user) { tell(u.in(dc)) })
 		}
 		o.sleep(between(o.rng, 0, 3*time.Millisecond+8*o.LAN))
@@ -210,7 +225,7 @@ func (o *operator) awaitHealth() {
 			await(func() { u.at(n).do("GET", "agent/members", nil).has("*.Status", repeat("1", len(dc.nodes))) })
 		}
 		await(func() {
-			r := u.in(dc).do("GET", "health/state/passing?filter=CheckID==serfHealth", nil)
+			r := u.in(dc).do("GET", "health/state/passing?filter=CheckID==serfHealth+and+Node+matches+`^[cs][0-9]`", nil)
 			r.has("#", len(dc.nodes))
 		})
 	}

@@ -94,7 +94,6 @@ var operations = []operation{
 	{needs: "node:NAME:read service:NAME:read", request: "GET query/NAME/execute", shows: `"id"`},
 
 	{needs: "agent:AGENT:read", request: "GET agent/self"},
-	{needs: "agent:AGENT:write", request: `PUT agent/token/agent_recovery {"Token":"recover-AGENT"}`},
 	{needs: "node:AGENT:read", request: "GET agent/members", shows: `"AGENT"`},
 	{needs: "node:AGENT:write", request: "PUT agent/check/register " + `{"Name":"NAME2","TTL":"1h","Status":"passing"}`},
 	{needs: "service:NAME-local:read", request: "GET agent/services", shows: "NAME-local"},
@@ -125,6 +124,7 @@ var operations = []operation{
 var forbidden = []operation{
 	{needs: "agent:AGENT:write", request: "PUT agent/leave"},
 	{needs: "agent:AGENT:write", request: "PUT agent/reload"},
+	{needs: "agent:AGENT:write", request: `PUT agent/token/agent_recovery {"Token":"TOKEN"}`},
 	{needs: "agent:AGENT:write", request: "PUT agent/join/dc1.test"},
 	{needs: "node:AGENT:write", request: "PUT agent/maintenance?enable=true"},
 	{needs: "operator::write", request: "PUT agent/force-leave/AGENT"},

@@ -132,9 +132,12 @@ func restoreBackup(in *incident) {
 		in.put(key+"/added", "")
 		index := in.get(key).index()
 
-		damaged := []byte(backup[:len(backup)*pick(in.rng, 2, 3, 4)/4])
-		damaged[len(damaged)/2] ^= 1
-		in.do("PUT", "snapshot", string(damaged)).code(400)
+		for _, at := range []int{len(backup) / 2, len(backup) - 6} { // in the state, and in the final checksum
+			damaged := []byte(backup)
+			damaged[at] ^= 1
+			in.do("PUT", "snapshot", string(damaged)).code(400)
+		}
+		in.do("PUT", "snapshot", backup[:len(backup)-30]).code(400)
 		in.get(key + "?raw").is("new")
 
 		watcher, woken := in.fork(), make(chan *response, 1)

@@ -2,6 +2,7 @@ package faulttest
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net/http"
@@ -30,12 +31,19 @@ func rotateKey(in *incident) {
 		if r := in.at(in.leader).send("POST", "operator/keyring", object{"Key": next}); r.status == 200 {
 			in.failf("%v; want an error, because %s does not have the key", r, n)
 		}
+		refused(in.at(in.leader).send("PUT", "operator/keyring", object{"Key": next}))
 		heal()
 		in.operator.awaitHealth()
+		in.insist(func() { in.get("operator/keyring?local-only").has("*.PrimaryKeys.@", old) })
 	}
 	in.insist(func() { keyring("POST", next).ok() })
 	refused(keyring("DELETE", old))
 	in.insist(func() { keyring("PUT", next).ok() })
+	if n := in.anyOf(in.dc.nodes); in.rng.IntN(2) == 0 {
+		in.crash(n)
+		in.operator.restart(n)
+		in.operator.awaitHealth()
+	}
 	in.insist(func() { keyring("DELETE", old).ok() })
 	in.key = next
 	if n := in.anyOf(in.nodes); in.rng.IntN(2) == 0 { // its configuration still has the old key
@@ -93,6 +101,11 @@ func startStranger(in *incident) {
 		return
 	}
 	u.shunned(in.guest(in.dc, false, func(n *node) {
+		if in.rng.IntN(2) == 0 { // it has only the gossip key
+			n.config["tls"] = object{"defaults": object{"ca_file": n.installCAs()}, "https": n.config["tls"].(object)["defaults"]}
+			delete(n.config["tls"].(object)["https"].(object), "verify_outgoing")
+			return
+		}
 		trusted := in.cas
 		in.addCA()
 		n.installCertificates()
@@ -100,11 +113,11 @@ func startStranger(in *incident) {
 	}), false)
 }
 
-// rotateTokens gives the agents new tokens over HTTP, and deletes the old ones. Their
-// files keep the old ones, which must not come back with a reload or a restart.
+// rotateTokens gives the agents new tokens, and deletes the old ones. Where that is done
+// over HTTP, the file keeps the old one, which must not come back with a reload or a restart.
 func rotateTokens(in *incident) {
 	purpose, kind, nodes := "dns", "dns", in.nodes
-	if n := in.anyOf(in.nodes); in.DefaultToken && in.rng.IntN(2) == 0 {
+	if n := in.anyOf(in.nodes); in.DefaultToken && (in.rng.IntN(2) == 0 || in.seed%2 == 0) {
 		purpose, kind = "default", "default"
 	} else if !n.server {
 		purpose, kind, nodes = n.name, "agent", []*node{n}
@@ -121,7 +134,12 @@ func rotateTokens(in *incident) {
 	in.tokens[purpose] = next
 	in.sleep(3 * time.Second) // for the other datacenter to copy it
 	for _, n := range nodes {
-		in.at(n).put("agent/token/"+kind, object{"Token": next})
+		if tokens := n.config["acl"].(object)["tokens"].(object); in.rng.IntN(3) == 0 {
+			tokens[kind] = next
+			in.reload(n)
+		} else {
+			in.at(n).put("agent/token/"+kind, object{"Token": next})
+		}
 	}
 	in.sleep(time.Second) // for requests in flight
 	in.in(in.dcs[0]).delete("acl/token/" + accessorOf(old))
@@ -155,26 +173,32 @@ func rotateCertificates(in *incident) {
 	everywhere(func(n *node) { n.installCAs() })
 
 	n := in.anyOf(in.nodes)
-	if err := in.tryHTTPS(n, in.userCert); err != nil {
+	with := func(cert *tls.Certificate) *tls.Config {
+		return &tls.Config{
+			RootCAs:              pki.Pool(in.cas[0].Leaf),
+			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil },
+		}
+	}
+	if err := in.tryHTTPS(n, with(in.userCert)); err != nil {
 		in.failf("HTTPS at %s with the new CA: %v", n, err)
 	}
 	for _, cert := range []*tls.Certificate{oldCert, {}} {
-		if in.tryHTTPS(n, cert) == nil {
+		if in.tryHTTPS(n, with(cert)) == nil {
 			in.checks(revoked).failf("%s serves a user without a certificate from the new CA", n)
 		}
 	}
 }
 
-// tryHTTPS makes a request on a new connection, and verifies the agent's certificate.
-func (in *incident) tryHTTPS(n *node, cert *tls.Certificate) error {
-	conn, err := network.DialTLS(in.ctx, in.users, n.addr.String()+":8501", &tls.Config{
-		RootCAs:              pki.Pool(in.cas[0].Leaf),
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil },
-	})
+// tryHTTPS makes a request on a new connection.
+func (u *user) tryHTTPS(n *node, config *tls.Config) error {
+	ctx, cancel := context.WithTimeout(u.ctx, time.Second)
+	defer cancel()
+	conn, err := network.DialTLS(ctx, u.users, n.addr.String()+":8501", config)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(10 * time.Second))
 	fmt.Fprint(conn, "GET /v1/status/leader HTTP/1.0\r\n\r\n")
 	_, err = http.ReadResponse(bufio.NewReader(conn), nil)
 	return err

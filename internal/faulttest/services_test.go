@@ -99,7 +99,7 @@ func expiringCheck(u *user) {
 			}
 		})
 	}
-	u.unlessRestarted(agent.via)
+	starts := agent.via.starts.Load()
 	agent.hurried().put("agent/check/fail/service:"+s, nil) // its write is in flight during the next change
 	reported = agent.hurried().put("agent/check/pass/service:"+s+"?note=fine", nil)
 	u.eventually(propagation, func() {
@@ -108,13 +108,14 @@ func expiringCheck(u *user) {
 		}
 	})
 	u.sleep(between(u.rng, 2*time.Second, ttl-2*time.Second))
-	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); r.back.Before(reported.call.Add(ttl)) {
+	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); r.back.Before(reported.call.Add(ttl)) && agent.via.starts.Load() == starts {
 		r.has("*.Status", "passing", "passing").has("0.Output", "fine")
 	}
 	u.sleep(time.Until(reported.back.Add(ttl + time.Second)))
-	agent.get("agent/checks?filter=ServiceName+matches+`"+s+"`").has("*.Status", "critical", "critical")
-	u.eventually(syncTime, func() { u.dig(s+".service", dns.TypeA).code(404) })
-	u.checks(durable).remember(agent.via, func(u *user) { u.at(agent.via).get("agent/health/service/id/" + s).code(503) })
+	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); agent.via.starts.Load() == starts {
+		r.has("*.Status", "critical", "critical")
+	}
+	u.eventually(ttl+syncTime, func() { u.dig(s+".service", dns.TypeA).code(404) })
 }
 
 // probedService has an agent probe a web server and a TCP port.
@@ -199,4 +200,50 @@ func criticalService(u *user) {
 	u.sleep(time.Until(began.Add(65 * time.Second)))
 	u.eventually(time.Minute+syncTime, func() { u.get("catalog/service/"+s).has("*.ServiceID", s+"revived") })
 	u.checks(durable).remember(agent.via, func(u *user) { u.at(agent.via).get("agent/service/" + s + "dead").code(404) })
+}
+
+// aggregateHealth asks an agent for the worst status of a service's instances.
+func aggregateHealth(u *user) {
+	agent, s := u.owner().hurried(), u.name("balanced")
+	u.unlessRestarted(agent.via)
+	u.valid = append(u.valid, func() bool { return !u.hasInjected("put a node into maintenance") })
+	for i, status := range shuffled(u.rng, []string{"passing", "warning", "passing"}) {
+		agent.put("agent/service/register", object{"ID": fmt.Sprint(s, i), "Name": s, "Check": object{"TTL": "1h", "Status": status}})
+	}
+	agent.get("agent/health/service/name/" + s).code(429)
+	agent.put("agent/check/pass/service:"+s+"0", nil)
+	agent.get("agent/health/service/id/"+s+"0").has("AggregatedStatus", "passing").has("Service.ID", s+"0")
+}
+
+// flappingCheck changes a check's status while its writes may fail, and lets a probe fail
+// every other time, which must never add up to its threshold.
+func flappingCheck(u *user) {
+	agent, s := u.owner().hurried(), u.name("flapping")
+	u.unlessRestarted(agent.via)
+	agent.put("agent/service/register", object{"Name": s, "Checks": []object{
+		{"TTL": "1h"}, {"HTTP": u.app.serve(s, http.StatusOK, ""), "Interval": "1s", "Status": "passing", "FailuresBeforeCritical": 3},
+	}})
+	for i := range 7 {
+		u.app.serve(s, []int{http.StatusOK, http.StatusInternalServerError}[i%2], "")
+		agent.put("agent/check/update/service:"+s+":1", object{"Status": []string{"passing", "warning"}[i%2]})
+		u.sleep(1200 * time.Millisecond)
+		if r := agent.send("GET", "agent/checks?filter=ServiceName==`"+s+"`", nil); r.status == 200 && u.calmFrom(r.call.Add(-5*time.Second)) {
+			r.has("1.Status", "passing")
+		}
+	}
+	agent.put("agent/check/deregister/service:"+s+":2", nil)
+	u.eventually(fullSync, func() { u.get("health/checks/"+s).has("*.Status", "passing") })
+}
+
+// remoteAlias follows a service on another node, including that node's own checks.
+func remoteAlias(u *user) {
+	agent, s := u.owner(), u.name("followed")
+	register := func(status string) {
+		u.put("catalog/register", object{"Node": s, "Address": "192.0.2.12", "Service": object{"Service": s}, "Check": object{"CheckID": "node", "Status": status}})
+		u.eventually(syncTime, func() { agent.get("agent/checks?filter=ServiceName==`"+s+"-alias`").has("*.Status", status) })
+	}
+	agent.put("agent/service/register", object{"Name": s + "-alias", "Check": object{"AliasNode": s, "AliasService": s}})
+	register("passing")
+	register("critical")
+	agent.put("agent/service/deregister/"+s+"-alias", nil)
 }

@@ -9,6 +9,9 @@ var stories = []story{
 
 	{tell: externalNodes}, {tell: preparedQuery}, {tell: cachedReads}, {tell: cacheAge}, {tell: userEvent},
 	{tell: remoteDiscovery, needs: twoDatacenters},
+	{tell: inspectCluster}, {tell: coordinates}, {tell: httpDetails}, {tell: watchMetadata}, {tell: watchEvents},
+	{tell: aggregateHealth}, {tell: flappingCheck}, {tell: remoteAlias},
+	{tell: aclObjects, needs: layout.acl}, {tell: newTokenElsewhere, needs: func(l layout) bool { return l.acl() && twoDatacenters(l) }},
 	{tell: agentService}, {tell: serviceChecks}, {tell: probedService}, {tell: expiringCheck},
 	{tell: antiEntropy, slow: true}, {tell: criticalService, slow: true},
 

@@ -165,7 +165,7 @@ func agentTokens(u *user) {
 	nodes := shuffled(u.rng, u.dc.nodes)
 	u = u.at(nodes[0]).checks(authorized)
 	recovery := u.as("recover-" + nodes[0].name)
-	if r := recovery.send("GET", "agent/members", nil); r.status != 0 && r.status != 200 {
+	if r := recovery.send("GET", "agent/members", nil); nodes[0].hasRecoveryToken() && r.status != 0 && r.status != 200 {
 		u.failf("%v; the recovery token needs no server", r)
 	}
 	for _, r := range []*response{
@@ -201,6 +201,7 @@ func privateService(u *user) {
 	if r := agent.as(agent.grant(`query_prefix "" { policy = "write" }`)).get("query"); strings.Contains(r.body, u.root) {
 		agent.failf("%v; it shows a query's token", r)
 	}
+	u.eventually(syncTime, func() { agent.as("").get("query/"+s+"-open/execute").has("Nodes.#", 1) })
 	u.remember(agent.via, func(u *user) {
 		id := u.random.UUID()
 		u.at(agent.via).as(secret).put("agent/check/register", object{"Name": id, "ServiceID": s, "TTL": "1h", "Status": "passing"})
