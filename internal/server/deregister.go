@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"praetor/catalog"
@@ -91,8 +92,8 @@ func (s *Server) replacements(kind state.CommandKind, cmd []byte) [][]byte {
 	return [][]byte{cmd}
 }
 
-// refuseDeletions returns errors for a transaction that deletes a node which has to
-// stay for a while. A transaction takes effect as a whole and at once, so it
+// refuseDeletions returns errors for a transaction that deletes or renames a node which has
+// to stay for a while. A transaction takes effect as a whole and at once, so it
 // must fail.
 func (s *Server) refuseDeletions(kind state.CommandKind, payload []byte) (errs []state.OpError) {
 	v := s.machine.View
@@ -101,6 +102,11 @@ func (s *Server) refuseDeletions(kind state.CommandKind, payload []byte) (errs [
 	}
 	ops, _ := state.DecodeTxn(payload) // propose has checked that it decodes
 	for i, op := range ops {
+		if op.Row != nil && (op.Verb == state.VerbSet || op.Verb == state.VerbCAS) {
+			if err := s.checkRename(op.Row.Node); err != nil {
+				errs = append(errs, state.OpError{Op: i, What: err.Error()})
+			}
+		}
 		if op.Row == nil || op.Verb != state.VerbDelete && op.Verb != state.VerbDeleteCAS || op.Row.Service != nil || len(op.Row.Checks) > 0 {
 			continue
 		}
@@ -113,4 +119,30 @@ func (s *Server) refuseDeletions(kind state.CommandKind, payload []byte) (errs [
 		}
 	}
 	return errs
+}
+
+// checkRename returns an error if registering n would rename a node that has to stay for
+// a while. A rename removes everything under the old name, including its sessions.
+func (s *Server) checkRename(n catalog.Node) error {
+	v := s.machine.View
+	if n.ID == "" || !v.KV.HasSessions() {
+		return nil
+	}
+	old, _ := v.Catalog.NodeByID(n.ID, nil)
+	if old == nil || strings.EqualFold(old.Node, n.Node) || !hasTimedSession(v.KV, old.Node) {
+		return nil
+	}
+	return fmt.Errorf("rename node %q to %q: it has a session that only its TTL can end; destroy that session, or wait until it expires", old.Node, n.Node)
+}
+
+// checkRegistration is checkRename for a command of any kind.
+func (s *Server) checkRegistration(kind state.CommandKind, payload []byte) error {
+	if kind != state.KindCatalog || !s.machine.View.KV.HasSessions() {
+		return nil
+	}
+	c, _ := catalog.DecodeCommand(payload) // propose has checked that it decodes
+	if c.Op != catalog.OpRegister {
+		return nil
+	}
+	return s.checkRename(c.Registration.Node)
 }

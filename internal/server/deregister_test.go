@@ -57,6 +57,26 @@ func TestNodeGoesWhenTheHoldersOfItsSessionsKnow(t *testing.T) {
 	}
 }
 
+func TestANodeKeepsItsNameWhileItHasATimedSession(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	register := func(name string) []byte {
+		return state.RegisterCommand(catalog.Registration{Node: catalog.Node{ID: "4f1c", Node: name, Address: "192.0.2.7"}})
+	}
+	row := &catalog.Registration{Node: catalog.Node{ID: "4f1c", Node: "new", Address: "192.0.2.7"}}
+	g.do(g.leader(), register("old"))
+	g.session(g.leader(), timed("old"))
+	for _, rename := range [][]byte{register("new"), state.TxnCommand([]state.Operation{{Verb: state.VerbSet, Row: row}})} {
+		if a := g.ask(g.leader(), rename); a.Result.OK || !g.lives("timed") {
+			t.Fatal("a rename has ended the session before its TTL")
+		}
+	}
+	g.until("the session ends", 2*sessionTTL+time.Second, func() bool { return !g.lives("timed") })
+	g.do(g.leader(), register("new"))
+	if n, _ := g.leader().View().Catalog.Node("new", nil); n == nil {
+		t.Error("the node cannot be renamed after its session has ended")
+	}
+}
+
 func TestOtherSessionsGoWithTheirNode(t *testing.T) {
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	l := g.leader()

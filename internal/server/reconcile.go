@@ -185,6 +185,10 @@ func (s *Server) correctAlive(now time.Duration, m swim.Member, node *catalog.No
 	if s.agrees(want, node) {
 		return nil
 	}
+	if s.checkRename(want.Node) != nil {
+		s.duties.deferred[m.Name] = true // compare again until its sessions have ended
+		return nil
+	}
 	s.trace(now, "catalog: %s at %v is a member and alive", m.Name, m.Addr.Addr())
 	return state.RegisterCommand(want)
 }

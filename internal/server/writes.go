@@ -134,6 +134,9 @@ func (s *Server) propose(now time.Duration, w *write) {
 	if err == nil {
 		err = s.checkLevel(w.cmd)
 	}
+	if err == nil {
+		err = s.checkRegistration(kind, payload)
+	}
 	switch {
 	case state.IsNewer(err):
 		s.refuse(w, "the leader does not know this command, upgrade it: %v", err)
