@@ -1,7 +1,9 @@
 package faulttest
 
 import (
+	"crypto/tls"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/netip"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"praetor/internal/agent/pki"
 	"praetor/internal/network/memnet"
 )
 
@@ -31,8 +34,10 @@ const recursedAddress = "192.0.2.53"
 
 func startApp(n *memnet.Net, addr netip.Addr) *app {
 	a := &app{addr: addr, host: n.Boot(addr)}
-	a.web = &http.Server{Handler: a}
+	a.web = &http.Server{Handler: a, ErrorLog: log.New(io.Discard, "", 0)}
 	go a.web.Serve(must(a.host.Listen("tcp", addr.String()+":80")))
+	cert := must(pki.NewCA(pki.Request{Name: "app", Lifetime: certificateLifetime})) // self-signed
+	go a.web.Serve(tls.NewListener(must(a.host.Listen("tcp", addr.String()+":443")), &tls.Config{Certificates: []tls.Certificate{*cert}}))
 	go dns.ActivateAndServe(must(a.host.Listen("tcp", addr.String()+":53")), nil, a)
 	go dns.ActivateAndServe(nil, must(a.host.ListenUDP(netip.AddrPortFrom(addr, 53))), a)
 	return a

@@ -160,11 +160,12 @@ func remoteDiscovery(u *user) {
 	s, there := u.name("remote"), u.in(u.otherDC()).locally()
 	here := u.locally()
 	there.put("catalog/register", object{"Node": s, "Address": "192.0.2.5", "TaggedAddresses": object{"wan": "198.51.100.5"},
-		"Service": object{"Service": s, "Port": 80, "Tags": []string{"x"}}, "Check": object{"CheckID": "c", "ServiceID": s, "Status": "passing"}})
+		"Service": object{"Service": s, "Port": 80, "Tags": []string{"x"}, "TaggedAddresses": object{"wan": object{"Address": "198.51.100.5", "Port": 81}}},
+		"Check":   object{"CheckID": "c", "ServiceID": s, "Status": "passing"}})
 	there.get("catalog/service/"+s).has("*.Address", "192.0.2.5")
 	here.get("catalog/service/" + s).is("[]")
-	here.get("catalog/service/"+s+"?dc="+there.dc.name).has("*.Address", "198.51.100.5")
-	here.get("health/service/"+s+"?dc="+there.dc.name).has("*.Node.Address", "198.51.100.5")
+	here.get("catalog/service/"+s+"?dc="+there.dc.name).has("*.Address", "198.51.100.5").has("*.ServicePort", 81)
+	here.get("health/service/"+s+"?dc="+there.dc.name).has("*.Node.Address", "198.51.100.5").has("*.Service.Port", 81)
 	if r := here.send("PUT", "kv/"+s+"?dc=nowhere", ""); r.status == 200 {
 		u.failf("%v; there is no such datacenter", r)
 	}

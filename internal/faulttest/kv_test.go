@@ -61,8 +61,7 @@ func longWait(u *user) {
 	index := u.get(key).index()
 	u.hurried().concurrently(4, func(u *user, _ int) {
 		r := u.send("GET", fmt.Sprint(key, "?index=", index, "&wait=", wait), nil)
-		gaveUp := r.status == 500 && strings.Contains(r.body, "no answer within") && r.back.Sub(r.call) < wait
-		if r.status == 200 && r.back.Sub(r.call) < wait && r.index() == index || gaveUp {
+		if r.status == 200 && r.back.Sub(r.call) < wait && r.index() == index {
 			u.failf("%v; want it to wait for %v", r, wait)
 		}
 		r.definite().ok()
@@ -74,7 +73,7 @@ func largeValues(u *user) {
 	key := "kv/" + u.name("large")
 	value := strings.Repeat("0123456789abcdef", pick(u.rng, 100, 4200, 4200, 30_000))
 	u.put(key, value).is("true")
-	if u.rng.IntN(8) == 0 {
+	if u.rng.IntN(4) == 0 {
 		u.do("PUT", key, strings.Repeat("x", 512<<10+1)).code(413)
 	}
 	u.get(key + "?raw").is(value)

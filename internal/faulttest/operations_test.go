@@ -40,6 +40,9 @@ func inspectCluster(u *user) {
 	u.locally().get("catalog/datacenters").has("0", u.dc.name).has("#", len(u.dcs))
 	u.at(n).get("agent/self").has("Config.NodeName", n.name).has("Config.Datacenter", n.dc.name).has("Config.Server", n.server)
 	u.at(n).get("agent/members").has("*.Name", names(u.dc.nodes)...)
+	if r := u.at(n).send("PUT", fmt.Sprint("agent/join/", u.app.addr), nil); r.status == 200 {
+		u.failf("%v; there is no agent at that address", r)
+	}
 	u.get("catalog/node/"+n.name).has("Node.Address", n.addr).has("Node.Datacenter", n.dc.name)
 	u.locally().dig(must(dns.ReverseAddr(n.addr.String())), dns.TypePTR).is(fmt.Sprintf("%s.node.%s.consul.", n.name, n.dc.name))
 	if r := u.at(u.anyOf(u.dc.servers)).get("agent/members?wan"); !strings.Contains(r.ok().body, u.otherDC().servers[0].name+"."+u.otherDC().name) {
@@ -164,7 +167,7 @@ func aclObjects(u *user) {
 		u.send("PUT", "acl/token", object{"SecretID": secret}), u.send("PUT", "acl/policy", object{"Name": name}),
 		u.send("PUT", "acl/token", object{"Policies": []object{{"Name": name + "-absent"}}}),
 	} {
-		if r.status == 200 {
+		if r.status == 200 || r.status == 0 && u.calmFrom(r.call) {
 			u.failf("%v; want a rejection", r)
 		}
 	}

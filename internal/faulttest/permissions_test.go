@@ -30,7 +30,7 @@ func (u *user) awaitCopy() {
 // An operation is a request with the permissions that it needs, from manual/access.md.
 // In its texts, NAME stands for the story's key, service, external node, query and
 // event; AGENT for the node of the agent that is asked; SESSION, QUERY and TOKEN for IDs;
-// and SECRET for that token's secret.
+// and SECRET for that token's secret. The external node has TOKEN as its ID, too.
 type operation struct {
 	needs   string // such as "key:NAME:read operator::write"
 	unless  string // a permission that would do instead
@@ -58,6 +58,10 @@ var operations = []operation{
 	{needs: "service:NAME:write service:NAME2:write", request: `PUT txn [{"Service":{"Verb":"set","Node":"NAME","Service":{"ID":"id","Service":"NAME2"}}}]`},
 	{needs: "service:NAME:write", unless: "node:NAME:write", request: `PUT txn [{"Service":{"Verb":"delete","Node":"NAME","Service":{"ID":"id"}}}]`},
 	{needs: "service:NAME:write", unless: "node:NAME:write", request: `PUT txn [{"Check":{"Verb":"delete","Check":{"Node":"NAME","CheckID":"of-service"}}}]`},
+	{needs: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"delete","Node":{"ID":"TOKEN","Node":"NAME2"}}}]`},
+	{needs: "node:NAME:read", request: `PUT txn [{"Node":{"Verb":"get","Node":{"Node":"NAME"}}}]`, shows: "192.0.2"},
+	{needs: "service:NAME:read", request: `PUT txn [{"Service":{"Verb":"get","Node":"NAME","Service":{"ID":"id"}}}]`, shows: `"Port"`},
+	{needs: "service:NAME:read", request: `PUT txn [{"Check":{"Verb":"get","Check":{"Node":"NAME","CheckID":"of-service"}}}]`, shows: `"Status"`},
 
 	{needs: "session:NAME:write", request: `PUT session/create {"Node":"NAME","NodeChecks":[]}`},
 	{needs: "session:NAME:write", request: "PUT session/renew/SESSION"},
@@ -76,6 +80,7 @@ var operations = []operation{
 	{needs: "service:NAME:write", unless: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME","ServiceID":"id"}`},
 	{needs: "node:NAME:read", request: "GET catalog/nodes", shows: `"NAME"`},
 	{needs: "service:NAME:read", request: "GET catalog/services", shows: `"NAME"`},
+	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/services?filter=Node==`NAME`", shows: `"NAME"`},
 	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/service/NAME", shows: "NAME"},
 	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/node/NAME", shows: `"id"`},
 	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/node-services/NAME", shows: `"id"`},
@@ -90,6 +95,7 @@ var operations = []operation{
 	{needs: "query:NAME:write query:NAME3:write", request: `PUT query/QUERY {"Name":"NAME3","Service":{"Service":"s"}}`},
 	{needs: "query:NAME:write", request: "DELETE query/QUERY"},
 	{needs: "query:NAME:read", request: "GET query/QUERY"},
+	{needs: "query:NAME:read", request: "GET query/NAME/explain"},
 	{needs: "query:NAME:read", unless: "acl::write", request: "GET query", shows: "QUERY"},
 	{needs: "node:NAME:read service:NAME:read", request: "GET query/NAME/execute", shows: `"id"`},
 
@@ -140,12 +146,11 @@ var forbidden = []operation{
 // that it needs, and then with a token that has only those that it needs.
 func permissions(u *user) {
 	u = u.hurried().owner().checks(authorized)
-	name := u.name("guarded")
+	name, secret := u.name("guarded"), u.random.UUID()
 	u.put("txn", []object{kvOp("set", name, "v"), kvOp("set", name+"/sub", "v")})
-	u.put("catalog/register", object{"Node": name, "Address": "192.0.2.9", "Service": object{"ID": "id", "Service": name}, "Checks": []object{
+	u.put("catalog/register", object{"Node": name, "ID": accessorOf(secret), "Address": "192.0.2.9", "Service": object{"ID": "id", "Service": name}, "Checks": []object{
 		{"CheckID": "of-node", "Status": "passing"}, {"CheckID": "of-service", "ServiceID": "id", "Status": "passing"}}})
 	u.put("agent/service/register", object{"ID": name + "-id", "Name": name + "-local", "Check": object{"TTL": "1h"}})
-	secret := u.random.UUID()
 	u.put("acl/token", object{"SecretID": secret, "AccessorID": accessorOf(secret), "Local": u.CopyTokens})
 	fill := strings.NewReplacer("NAME", name, "AGENT", u.via.name, "TOKEN", accessorOf(secret), "SECRET", secret,
 		"SESSION", u.put("session/create", object{"Node": name, "NodeChecks": []string{}}).field("ID"),

@@ -55,7 +55,7 @@ func leaveAndReturn(in *incident) {
 	in.at(n).put("agent/leave", nil)
 	n.stop()
 	rest := in.at(in.anyOf(in.dc.nodes))
-	in.insist(func() { rest.get("health/node/"+n.name+"?filter=Status==passing").has("#", 0) })
+	in.insist(func() { rest.get("health/node/"+n.name+"?filter=Status==passing+and+CheckID==serfHealth").has("#", 0) })
 	in.insist(func() { rest.get("status/peers").has("#", len(without(in.dc.servers, n))) })
 	in.expectService(n)
 }

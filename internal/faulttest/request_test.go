@@ -89,6 +89,9 @@ func (u *user) send(method, path string, body any) *response {
 		scheme := [][2]string{{"X-Consul-Token", ""}, {"Authorization", "Bearer "}}[u.id%2]
 		req.Header.Set(scheme[0], scheme[1]+u.secret)
 	}
+	if len(data) > 64<<10 && u.rng.IntN(2) == 0 {
+		req.ContentLength = -1 // a chunked body
+	}
 	for pair := range slices.Chunk(u.header, 2) {
 		req.Header.Set(pair[0], pair[1])
 	}

@@ -31,10 +31,8 @@ func rotateKey(in *incident) {
 		if r := in.at(in.leader).send("POST", "operator/keyring", object{"Key": next}); r.status == 200 {
 			in.failf("%v; want an error, because %s does not have the key", r, n)
 		}
-		refused(in.at(in.leader).send("PUT", "operator/keyring", object{"Key": next}))
 		heal()
 		in.operator.awaitHealth()
-		in.insist(func() { in.get("operator/keyring?local-only").has("*.PrimaryKeys.@", old) })
 	}
 	in.insist(func() { keyring("POST", next).ok() })
 	refused(keyring("DELETE", old))

@@ -3,6 +3,7 @@ package faulttest
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/miekg/dns"
@@ -142,9 +143,11 @@ func probedService(u *user) {
 	statuses("passing", "passing", "critical")
 
 	// The new definition replaces the old probe.
+	url = pick(u.rng, "http", "https") + strings.TrimPrefix(u.app.serve(s+"/new", http.StatusTooManyRequests, ""), "http")
 	agent.put("agent/service/register?replace-existing-checks", object{"Name": s, "Checks": []object{
-		{"CheckID": "service:" + s + ":1", "HTTP": u.app.serve(s+"/new", http.StatusTooManyRequests, ""), "Interval": "10s"},
+		{"CheckID": "service:" + s + ":1", "HTTP": url, "TLSSkipVerify": true, "Interval": "10s"},
 	}})
+	agent.do("PUT", "agent/check/pass/service:"+s+":1", nil).code(400)
 	statuses("warning")
 	u.checks(durable).remember(agent.via, func(u *user) {
 		u.eventually(syncTime, func() { u.get("health/checks/"+s).has("*.Status", "warning") })
