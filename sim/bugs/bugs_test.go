@@ -39,7 +39,7 @@ func mustAll(t *testing.T) []Bug {
 func withBlind(t *testing.T) []Bug {
 	t.Helper()
 	all := mustAll(t)
-	for _, dir := range []string{"blind", "agents/tuning", "agents/blind"} {
+	for _, dir := range []string{"blind", "agents"} {
 		more, err := load(dir)
 		if err != nil {
 			t.Fatal(err)

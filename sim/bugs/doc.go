@@ -35,10 +35,10 @@
 //	go run ./cmd/sim bugs -dir sim/bugs/blind -seeds 300 -scenarios=false
 //
 // Bugs with the scope agent are in code that the simulator does not run. For those, the
-// search is the random fault tests of whole agents in internal/faulttest. The tests were
-// improved with the bugs in agents/tuning, so only agents/blind measures them:
+// search is the random fault tests of whole agents in internal/faulttest. The folder agents has
+// such bugs, and docs/how-it-is-built.md has their score:
 //
-//	go run ./cmd/sim bugs -dir sim/bugs/agents/blind -seeds 200
+//	go run ./cmd/sim bugs -dir sim/bugs/agents -seeds 200
 //
 // Some rules look at what comes of it all in the end: where random faults strike,
 // a nearer rule sees a slip first. A bug that is there for such a rule has a story
