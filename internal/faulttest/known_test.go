@@ -14,7 +14,7 @@ type knownFailure struct {
 	invariants []invariant       // that it violates; nil for any
 	detail     string            // a regular expression for the violation's text
 	affects    func(layout) bool // nil: every cluster
-	transient   bool              // it corrupts no state, so the run can go on
+	transient  bool              // it corrupts no state, so the run can go on
 }
 
 var knownFailures = []knownFailure{
