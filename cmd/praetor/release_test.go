@@ -105,7 +105,7 @@ func furnish(p *process) map[string]string {
 	p.must(200, "PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "app/a", "Value": "YQ==", "Flags": 7}}, {"KV": {"Verb": "set", "Key": "app/b", "Value": "Yg=="}}]`)
 	p.must(200, "DELETE", "/v1/kv/app/b", "")
 	var session struct{ ID string }
-	answer := p.must(200, "PUT", "/v1/session/create", `{"Node": "ext", "Name": "migration", "Checks": ["ping"], "LockDelay": "1s"}`)
+	answer := p.must(200, "PUT", "/v1/session/create", `{"Node": "ext", "Name": "migration", "NodeChecks": ["ping"], "LockDelay": "1s"}`)
 	if err := json.Unmarshal([]byte(answer.body), &session); err != nil {
 		p.t.Fatal(err)
 	}
@@ -245,8 +245,10 @@ func upgradeAndBack(t *testing.T, release string) {
 	client.must(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`)
 	answers := furnish(ps[0])
 	ps[0].restart("")
-	saved := ps[0].must(200, "GET", "/v1/snapshot", "").body
-	ps[0].must(200, "PUT", "/v1/snapshot", saved) // in the form that all releases know
+	if release == firstRelease { // later releases change all indexes in a restore
+		saved := ps[0].must(200, "GET", "/v1/snapshot", "").body
+		ps[0].must(200, "PUT", "/v1/snapshot", saved) // in the form that the first release knows
+	}
 	for _, p := range ps {
 		p.has(answers)
 	}
