@@ -80,7 +80,7 @@ func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
 	if *logsFlag {
 		r.logs = os.Stdout
 	}
-	// Virtual time stands still while a goroutine spins or waits for a sync.Mutex.
+	// Virtual time does not advance while a goroutine spins or waits for a sync.Mutex.
 	watchdog := time.AfterFunc(3*time.Minute, func() {
 		debug.SetTraceback("all")
 		panic(fmt.Sprintf("seed %d hangs; look for a goroutine that waits for a sync.Mutex", seed))
