@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"strconv"
 	"sync"
@@ -85,7 +84,7 @@ func (a *Agent) neighborTags(turn uint64) map[string]string {
 // wanTags returns the tags that the servers of all datacenters need.
 func (a *Agent) wanTags() map[string]string {
 	tags := roster.ServerTags(a.cfg.Node.Datacenter, a.opts.Version, a.cfg.Ports.Server)
-	tags[roster.TagCluster] = fmt.Sprintf("%x", uint64(a.driver.server.Status().Cluster))
+	a.driver.server.Status().Identity.SetTags(tags)
 	return a.withTLSTag(tags)
 }
 

@@ -25,8 +25,11 @@ import (
 // decide that. Each server that the cluster had last must have left the group
 // in good order, or by 'praetor force-leave', or another server must have its
 // name, its ID or its address, as when a machine is set up anew.
+//
+// Within its cluster the agent follows the latest recovery that it has seen, so
+// servers that return with the history from before it get no requests.
 type Home struct {
-	Cluster raft.ClusterID
+	Identity
 	Servers []HomeServer // its last servers, as far as the agent has seen
 }
 
@@ -38,7 +41,7 @@ type HomeServer struct {
 
 // Equal reports whether both are the same.
 func (h Home) Equal(other Home) bool {
-	return h.Cluster == other.Cluster && slices.Equal(h.Servers, other.Servers)
+	return h.Identity == other.Identity && slices.Equal(h.Servers, other.Servers)
 }
 
 // seen is a server as gossip shows it.
@@ -55,14 +58,19 @@ func (s seen) live() bool { return s.State.Live() && s.Agent.Addr.IsValid() }
 func (h *Home) settle(servers []seen) {
 	if !slices.ContainsFunc(servers, h.has) && (h.Cluster == 0 || h.gone(servers)) {
 		if c := largest(servers); c != 0 {
-			*h = Home{Cluster: c}
+			*h = Home{Identity: Identity{Cluster: c}}
+		}
+	}
+	for _, s := range servers {
+		if h.has(s) && s.Epoch > h.Epoch {
+			*h = Home{Identity: s.Identity}
 		}
 	}
 	h.remember(servers)
 }
 
 // has reports whether a server is live and belongs to the agent's cluster.
-func (h *Home) has(s seen) bool { return s.live() && h.Cluster != 0 && s.Cluster == h.Cluster }
+func (h *Home) has(s seen) bool { return s.live() && h.Cluster != 0 && h.Accepts(s.Identity) }
 
 // largest returns the cluster with the most live servers, or 0 if there is
 // none.
@@ -92,7 +100,7 @@ func (h *Home) gone(servers []seen) bool {
 // ends reports whether server s in gossip proves that old is gone for good.
 func (h *Home) ends(old HomeServer, s seen) bool {
 	if s.ID == old.ID {
-		return s.State.Gone() || s.live() && s.SaysCluster && s.Cluster != h.Cluster
+		return s.State.Gone() || s.live() && s.SaysCluster && !h.Accepts(s.Identity)
 	}
 	return s.live() && (s.Name == old.Name || s.Member.Addr == old.Addr)
 }
@@ -103,7 +111,7 @@ func (h *Home) remember(servers []seen) {
 	var now []HomeServer
 	live := 0
 	for _, s := range servers {
-		if s.Cluster == h.Cluster && h.Cluster != 0 && !s.State.Gone() {
+		if h.Cluster != 0 && h.Accepts(s.Identity) && !s.State.Gone() {
 			now = append(now, HomeServer{s.ID, s.Name, s.Member.Addr})
 		}
 		if h.has(s) {

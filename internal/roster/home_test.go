@@ -25,7 +25,7 @@ func serversOf(t *testing.T, text string) (ms []swim.Member) {
 		m := serverMember(name, "10.0.0."+at, states[state])
 		m.ID = name + id
 		if cluster != "?" {
-			m.Tags[TagCluster] = cluster
+			m.Tags[TagCluster], m.Tags[TagEpoch], _ = strings.Cut(cluster, ".")
 		}
 		ms = append(ms, m)
 	}
@@ -77,6 +77,15 @@ func TestAClientStaysWithItsCluster(t *testing.T) {
 			s1=? s2=?                                -> 0: 1 2
 			s1=? s2=7                                -> 7: 2 1
 			s1=? s2=7/dead                           -> 7: 1`,
+		"servers that missed a recovery come last, also while the recovered one is down": `
+			s1=7 s2=7 s3=7                           -> 7: 1 2 3
+			s1=7/dead s2=7.a s3=7/dead               -> 7.a: 2
+			s1=7 s2=7.a s3=7                         -> 7.a: 2 1 3
+			s1=7 s2=7.a/dead s3=7                    -> 7.a: 1 3
+			s1=7.b s2=7.a s3=7                       -> 7.b: 1 2 3`,
+		"a server that was recovered by mistake is wiped and joins the others again": `
+			s1=7 s2=7 s3=7.a                         -> 7.a: 3 1 2
+			s1=7 s2=7 s3=0                           -> 7: 1 2`,
 		"who meets two clusters at once takes the larger one": `
 			s1=9 s2=8 s3=8                           -> 8: 2 3`,
 	} {
@@ -94,7 +103,7 @@ func TestAClientStaysWithItsCluster(t *testing.T) {
 // told says to which cluster an agent belongs and whom it asks, by the last number
 // of the address.
 func told(l *ServerList) string {
-	text := fmt.Sprintf("%x:", uint64(l.Home.Cluster))
+	text := strings.TrimSuffix(fmt.Sprintf("%x.%x", uint64(l.Home.Cluster), uint64(l.Home.Epoch)), ".0") + ":"
 	if l.Forming() {
 		text += " forming"
 	}

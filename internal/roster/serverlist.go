@@ -25,7 +25,8 @@ type ServerList struct {
 // Those that gossip believes failed come last: a partition may just have healed.
 //
 // A server of the first release may belong to a cluster without saying so until
-// it restarts. It is asked after the others.
+// it restarts. It is asked after the others. So is a server with an older epoch: it
+// may be catching up, and rejects requests until it has.
 func (l *ServerList) Update(ms []swim.Member, datacenter, clientID string) {
 	var servers []seen
 	for _, m := range ms {
@@ -40,7 +41,7 @@ func (l *ServerList) Update(ms []swim.Member, datacenter, clientID string) {
 		switch {
 		case l.Home.has(s):
 			own = append(own, s.Agent.Addr)
-		case s.live() && !s.SaysCluster:
+		case s.live() && (!s.SaysCluster || s.Cluster != 0 && s.Cluster == l.Home.Cluster):
 			silent = append(silent, s.Agent.Addr)
 		case s.live() && s.Cluster == 0:
 			l.forming = true

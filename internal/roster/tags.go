@@ -20,6 +20,7 @@ const (
 	TagBootstrap  = "bootstrap" // "1" on a server that was started as the only voter
 	TagLevel      = "level"     // of a server: its Level; without the tag it has FirstLevel
 	TagCluster    = "cluster"   // of a server: the ID of its cluster in hexadecimal; 0 if it belongs to none
+	TagEpoch      = "epoch"     // of a server in a recovered cluster: its log's raft.Epoch in hexadecimal
 	// TagPortWAN is the port of a server in the pool of all datacenters.
 	TagPortWAN = "wan_join_port"
 	// TagTurn counts how often the servers of a datacenter have left the pool of all
@@ -42,7 +43,7 @@ type Agent struct {
 	Level      state.Level
 	Expect     int
 	Bootstrap  bool
-	Cluster    raft.ClusterID // 0: it belongs to none yet
+	Identity   // of a server; Cluster is 0 if it belongs to none yet
 	// SaysCluster is false on a server of the first release that has not restarted
 	// since it joined its cluster: it belongs to one, but does not say so.
 	SaysCluster bool
@@ -68,7 +69,18 @@ func AgentOf(m swim.Member) Agent {
 	if c, err := strconv.ParseUint(m.Tags[TagCluster], 16, 64); err == nil {
 		a.Cluster, a.SaysCluster = raft.ClusterID(c), true
 	}
+	if e, err := strconv.ParseUint(m.Tags[TagEpoch], 16, 64); err == nil {
+		a.Epoch = raft.Epoch(e)
+	}
 	return a
+}
+
+// SetTags adds a server's identity to its tags.
+func (id Identity) SetTags(tags map[string]string) {
+	tags[TagCluster] = strconv.FormatUint(uint64(id.Cluster), 16)
+	if id.Epoch != 0 {
+		tags[TagEpoch] = strconv.FormatUint(uint64(id.Epoch), 16)
+	}
 }
 
 // ClientTags returns the tags of an agent that is not a server.

@@ -28,10 +28,10 @@ import (
 // when gossip has reached it. The cluster's random ID keeps servers of other
 // clusters out for good.
 type bootstrap struct {
-	armed   bool // this server may still form a cluster
-	hold    bool // it may not form one alone before ReleaseBootstrap
-	dirty   bool // members have changed since the last look
-	told    bool // gossip says that this server belongs to a cluster
+	armed   bool            // this server may still form a cluster
+	hold    bool            // it may not form one alone before ReleaseBootstrap
+	dirty   bool            // members have changed since the last look
+	told    roster.Identity // what gossip says about this server
 	cluster raft.ClusterID
 	peers   []raft.Peer // the first configuration, while this server stands for election
 }
@@ -42,7 +42,7 @@ func (s *Server) newBootstrap() bootstrap {
 		armed:   fresh && (s.cfg.Bootstrap || s.cfg.Expect > 0),
 		hold:    s.cfg.HoldBootstrap,
 		dirty:   true,
-		told:    s.inCluster(),
+		told:    s.identity(),
 		cluster: raft.ClusterID(s.cfg.Rand.Uint64() | 1),
 	}
 }
@@ -54,8 +54,8 @@ func (s *Server) ReleaseBootstrap(time.Duration) { s.boot.hold, s.boot.dirty = f
 // runBootstrap forms the cluster when it is time.
 func (s *Server) runBootstrap(now time.Duration) {
 	b := &s.boot
-	if in := s.inCluster(); in != b.told {
-		b.armed, b.told = b.armed && !in, in
+	if id := s.identity(); id != b.told {
+		b.armed, b.told = b.armed && id.Cluster == 0, id
 		s.Pool.SetTags(now, s.tags())
 	}
 	if !b.armed || !b.dirty || s.raft.LastIndex() > 0 {

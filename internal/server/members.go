@@ -1,7 +1,6 @@
 package server
 
 import (
-	"fmt"
 	"maps"
 	"net/netip"
 	"strconv"
@@ -26,11 +25,16 @@ func (s *Server) tags() map[string]string {
 		t[roster.TagExpect] = strconv.Itoa(s.cfg.Expect)
 	}
 	maps.Copy(t, s.cfg.Tags)
-	t[roster.TagCluster] = "0"
-	if s.inCluster() {
-		t[roster.TagCluster] = fmt.Sprintf("%x", uint64(s.raft.Cluster()))
-	}
+	s.identity().SetTags(t)
 	return t
+}
+
+// identity returns the cluster and the epoch of this server's log.
+func (s *Server) identity() roster.Identity {
+	if !s.inCluster() {
+		return roster.Identity{}
+	}
+	return roster.Identity{Cluster: s.raft.Cluster(), Epoch: s.raft.Epoch()}
 }
 
 // SetTags replaces Config.Tags. The caller must not modify them afterwards.

@@ -3,6 +3,7 @@ package server
 import (
 	"time"
 
+	"praetor/internal/roster"
 	"praetor/internal/state"
 	"praetor/raft"
 	"praetor/swim"
@@ -34,11 +35,11 @@ type Status struct {
 	Leader  raft.NodeID // "" if none is known
 	Address string      // the leader's server port; "" if none is known
 	// LeaderSince is when this server learned of Leader.
-	LeaderSince time.Duration
-	Term        raft.Term
-	Role        raft.Role
-	Cluster     raft.ClusterID // 0: this server belongs to none yet
-	Config      raft.Configuration
+	LeaderSince     time.Duration
+	Term            raft.Term
+	Role            raft.Role
+	roster.Identity // Cluster is 0 if this server belongs to none yet
+	Config          raft.Configuration
 	// ConfigIndex is the log index of Config, which is committed once Commit has
 	// reached it.
 	ConfigIndex raft.Index
@@ -55,11 +56,6 @@ type Status struct {
 // Status returns what was true after the last event. It may be called from any
 // goroutine.
 func (s *Server) Status() *Status { return s.status.Load() }
-
-// Serves reports whether a client agent may ask this server: both belong to one
-// cluster, or the agent belongs to none yet. The agent may not have heard in
-// gossip that this server has lost its disk and joined another cluster.
-func (st *Status) Serves(home raft.ClusterID) bool { return home == 0 || home == st.Cluster }
 
 // publishStatus updates the Status if something in it has changed.
 func (s *Server) publishStatus(now time.Duration) {
@@ -83,9 +79,7 @@ func (s *Server) publishStatus(now time.Duration) {
 	if n.LeaderSince = now; old != nil && old.Leader == leader && old.Term == n.Term {
 		n.LeaderSince = old.LeaderSince
 	}
-	if s.inCluster() {
-		n.Cluster = s.raft.Cluster()
-	}
+	n.Identity = s.identity()
 	configured := old != nil && old.ConfigIndex == n.ConfigIndex && old.configTerm == n.configTerm && n.ConfigIndex > 0
 	if configured {
 		n.Config = old.Config

@@ -10,7 +10,6 @@ import (
 	"praetor/internal/roster"
 	"praetor/internal/server"
 	"praetor/internal/state"
-	"praetor/raft"
 	"praetor/sim/story"
 )
 
@@ -45,7 +44,7 @@ func (f *forwarder) ask(r request, done func(answer []byte, err error)) {
 		done(nil, errNoServers)
 		return
 	}
-	d := &forwarding{request: r, from: f.proc, sessions: f.sessions, pool: &f.pool, home: &f.list.Home.Cluster, done: done}
+	d := &forwarding{request: r, from: f.proc, sessions: f.sessions, pool: &f.pool, home: &f.list.Home.Identity, done: done}
 	d.start(forward.Options{Redial: true})
 }
 
@@ -55,7 +54,7 @@ type forwarding struct {
 	from     *process
 	sessions map[int]int
 	pool     *forward.Pool
-	home     *raft.ClusterID
+	home     *roster.Identity
 	done     func(answer []byte, err error)
 
 	policy  forward.Request
@@ -152,8 +151,8 @@ func (f *forwarding) probe(addr netip.AddrPort) {
 type call struct {
 	request
 	from      *process
-	sessions  map[int]int    // by number of a host: the life of the server that a connection is open to
-	home      raft.ClusterID // that the server must be of; 0: any
+	sessions  map[int]int     // by number of a host: the life of the server that a connection is open to
+	home      roster.Identity // that the server must have
 	answered  func(answer []byte, err error)
 	unreached func()          // the server has certainly not heard of the request
 	lost      func(err error) // it may have
@@ -214,7 +213,7 @@ func (c *call) send(to *host) {
 		}
 		p := to.proc
 		p.turn(func() {
-			if !p.server.Status().Serves(c.home) {
+			if !c.home.Accepts(p.server.Status().Identity) {
 				w.carry(parcel{to, from, packetAnswers, "refuses an agent of another cluster", nil}, home(c.unreached), lost(errTimeout))
 				return
 			}

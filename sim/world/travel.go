@@ -9,8 +9,8 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/driver/forward"
+	"praetor/internal/roster"
 	"praetor/internal/state"
-	"praetor/raft"
 	"praetor/sim/check"
 	"praetor/sim/history"
 )
@@ -40,7 +40,7 @@ func (m *wanMember) send(to, from string, r request, before *check.Trip, done fu
 		// It has come to the wrong datacenter.
 		at.wan.send(to, h.datacenter(), r, judge, func(b []byte, err error) { reply(json.RawMessage(b), err) })
 	}
-	f := &forwarding{request: r, from: m.proc, sessions: m.sessions, pool: pool, home: new(raft.ClusterID)}
+	f := &forwarding{request: r, from: m.proc, sessions: m.sessions, pool: pool, home: new(roster.Identity)}
 	f.done = func(answer []byte, err error) {
 		judge.Ends()
 		done(answer, err)

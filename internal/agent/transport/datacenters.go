@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"praetor/internal/driver/forward"
+	"praetor/internal/roster"
 	"praetor/internal/state"
 	"praetor/internal/wan"
-	"praetor/raft"
 	"praetor/swim"
 )
 
@@ -101,7 +101,7 @@ func (d *Datacenters) send(pool *forward.Pool, datacenter string, req *http.Requ
 	}
 	req = req.Clone(req.Context())
 	req.Header.Set(headerFrom, d.own)
-	resp, err := d.forward(req, pool, new(raft.ClusterID), forward.Options{Hold: d.hold, Timeout: withinOf(req)})
+	resp, err := d.forward(req, pool, new(roster.Identity), forward.Options{Hold: d.hold, Timeout: withinOf(req)})
 	failed, ok := err.(*forwardError)
 	if !ok {
 		return resp, err
@@ -126,7 +126,7 @@ func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort) error {
 	if err != nil {
 		return err
 	}
-	resp, err := d.attempt(ctx, req, 0, server, false)
+	resp, err := d.attempt(ctx, req, roster.Identity{}, server, false)
 	if err != nil {
 		return dialCause(err)
 	}

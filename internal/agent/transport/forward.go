@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/driver/forward"
-	"praetor/raft"
+	"praetor/internal/roster"
 )
 
 // forwarding drives one forward.Request.
@@ -20,7 +20,7 @@ type forwarding struct {
 	pool *forward.Pool
 
 	// Guarded by sender.mu.
-	home    *raft.ClusterID // that the servers must belong to, which may change while a request is held; 0 means any
+	home    *roster.Identity // that the servers must belong to, which may change while a request is held; zero means any
 	request forward.Request
 }
 
@@ -54,7 +54,7 @@ func (e *forwardError) Unwrap() (errs []error) {
 
 // forward sends a request to the servers of a pool until one responds, as package
 // forward decides. req must have passed through bufferBody.
-func (s *sender) forward(req *http.Request, pool *forward.Pool, home *raft.ClusterID, o forward.Options) (*http.Response, error) {
+func (s *sender) forward(req *http.Request, pool *forward.Pool, home *roster.Identity, o forward.Options) (*http.Response, error) {
 	o.Read, o.Stream, o.Wait = reads(req), isStream(req), waitOf(req)
 	start := s.now()
 	f := &forwarding{sender: s, pool: pool, home: home, request: pool.NewRequest(start, o)}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"praetor/internal/driver/forward"
+	"praetor/internal/roster"
 	"praetor/internal/state"
-	"praetor/raft"
 )
 
 // The headers with which agents find a server that has a leader. Older releases
@@ -76,7 +76,7 @@ func isRejection(resp *http.Response) bool {
 }
 
 // probe asks a server for its leader.
-func (s *sender) probe(home raft.ClusterID, server netip.AddrPort) forward.Probe {
+func (s *sender) probe(home roster.Identity, server netip.AddrPort) forward.Probe {
 	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
 	defer cancel()
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ const FileCluster = "cluster.json"
 // so.
 type homeFile struct {
 	Cluster string
+	Epoch   raft.Epoch `json:",omitempty"`
 	Servers []roster.HomeServer
 }
 
@@ -45,14 +47,14 @@ func readHome(path string) (roster.Home, error) {
 	if err != nil {
 		return roster.Home{}, fmt.Errorf("the file %s, which says to which cluster this agent belongs, cannot be read: %w; restore it, or remove it and let the agent use the servers that it meets first", path, err)
 	}
-	return roster.Home{Cluster: raft.ClusterID(cluster), Servers: k.Servers}, nil
+	return roster.Home{Identity: roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: k.Epoch}, Servers: k.Servers}, nil
 }
 
 func writeHome(path string, h roster.Home) error {
 	if path == "" {
 		return nil
 	}
-	b, err := json.Marshal(homeFile{strconv.FormatUint(uint64(h.Cluster), 16), h.Servers})
+	b, err := json.Marshal(homeFile{strconv.FormatUint(uint64(h.Cluster), 16), h.Epoch, h.Servers})
 	if err != nil {
 		return err
 	}
@@ -67,21 +69,35 @@ func (r *Servers) Remember(path string) (err error) {
 	return err
 }
 
-// headerCluster is a header of forwarded requests. It names the cluster that
-// the client agent belongs to. A server of another cluster refuses the request
-// with status 421 and the name of its own cluster.
-const headerCluster = "X-Praetor-Cluster"
+// These headers of a forwarded request hold the roster.Identity that the sender
+// expects, in hexadecimal. A server with another identity rejects the request with
+// status 421 and its own identity. Older releases ignore the epoch.
+const (
+	headerCluster = "X-Praetor-Cluster"
+	headerEpoch   = "X-Praetor-Epoch"
+)
 
-// setCluster sets headerCluster. It removes a value that the previous hop has set.
-func setCluster(h http.Header, home raft.ClusterID) {
+// setCluster sets both headers. It removes values that the previous hop has set.
+func setCluster(h http.Header, id roster.Identity) {
 	delete(h, headerCluster)
-	if home != 0 {
-		h[headerCluster] = []string{strconv.FormatUint(uint64(home), 16)}
+	delete(h, headerEpoch)
+	if id.Cluster != 0 {
+		h[headerCluster] = []string{strconv.FormatUint(uint64(id.Cluster), 16)}
+	}
+	if id.Epoch != 0 {
+		h[headerEpoch] = []string{strconv.FormatUint(uint64(id.Epoch), 16)}
 	}
 }
 
-// errOtherCluster is the error of an attempt that such a server has refused.
-var errOtherCluster = errors.New("the server is of another cluster than this agent")
+// clusterOf is the inverse of setCluster.
+func clusterOf(h http.Header) (roster.Identity, error) {
+	cluster, err1 := strconv.ParseUint(cmp.Or(h.Get(headerCluster), "0"), 16, 64)
+	epoch, err2 := strconv.ParseUint(cmp.Or(h.Get(headerEpoch), "0"), 16, 64)
+	return roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: raft.Epoch(epoch)}, cmp.Or(err1, err2)
+}
+
+// errOtherCluster is the error of an attempt that such a server has rejected.
+var errOtherCluster = errors.New("the server belongs to another cluster, or has missed a recovery of this one")
 
 // misdirectedError returns the error for a request that a server of another
 // cluster has refused. It is a dial error, so that the request is sent to the
@@ -97,13 +113,12 @@ func misdirectedError(req *http.Request) error {
 // server may serve, and refuses those of other clusters.
 func OnlyOwn(status func() *server.Status, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if text := r.Header.Get(headerCluster); text != "" {
-			home, err := strconv.ParseUint(text, 16, 64)
-			if st := status(); err != nil || !st.Serves(raft.ClusterID(home)) {
-				w.Header().Set(headerCluster, strconv.FormatUint(uint64(st.Cluster), 16))
-				http.Error(w, errOtherCluster.Error(), http.StatusMisdirectedRequest)
-				return
-			}
+		st := status()
+		if want, err := clusterOf(r.Header); err != nil || !want.Accepts(st.Identity) {
+			setCluster(w.Header(), st.Identity)
+			w.Header().Set(headerCluster, strconv.FormatUint(uint64(st.Cluster), 16)) // also if it is 0
+			http.Error(w, errOtherCluster.Error(), http.StatusMisdirectedRequest)
+			return
 		}
 		h.ServeHTTP(w, r)
 	})

@@ -64,7 +64,7 @@ func TestAServerRefusesAgentsOfAnotherCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := &answering{Listener: l, answer: answer}
-		h := OnlyOwn(func() *server.Status { return &server.Status{Cluster: cluster} }, p)
+		h := OnlyOwn(func() *server.Status { return &server.Status{Identity: roster.Identity{Cluster: cluster}} }, p)
 		go NewPort(l, 100, h, nil, slog.New(slog.DiscardHandler)).Run(t.Context())
 		return p
 	}

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"praetor/internal/roster"
 	"praetor/internal/state"
-	"praetor/raft"
 )
 
 // sender sends requests to servers.
@@ -35,8 +35,8 @@ func newSender(ctx context.Context, d Dialer, log *slog.Logger) *sender {
 func (s *sender) now() time.Duration { return time.Since(s.epoch) }
 
 // attempt sends a request to one server, until ctx ends. home is the cluster that the
-// server must belong to; 0 means any. For mayReject, see forward.Effects.
-func (s *sender) attempt(ctx context.Context, req *http.Request, home raft.ClusterID, server netip.AddrPort, mayReject bool) (*http.Response, error) {
+// server must belong to; zero means any. For mayReject, see forward.Effects.
+func (s *sender) attempt(ctx context.Context, req *http.Request, home roster.Identity, server netip.AddrPort, mayReject bool) (*http.Response, error) {
 	attempt := req.WithContext(ctx) // a shallow copy is cheaper than Clone
 	attempt.URL = &url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
 	attempt.Header = maps.Clone(req.Header)

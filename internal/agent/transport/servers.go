@@ -106,7 +106,7 @@ func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 	// With only strangers alive, the servers that gossip believes failed get one try.
 	lost := len(list.Addrs()) == 0 && list.Strangers() != ""
 	redial := !lost && (len(list.Servers()) > 0 || list.Forming())
-	resp, err = r.forward(req, &r.pool, &r.list.Home.Cluster, forward.Options{Hold: r.hold, Redial: redial})
+	resp, err = r.forward(req, &r.pool, &r.list.Home.Identity, forward.Options{Hold: r.hold, Redial: redial})
 	failed, ok := err.(*forwardError)
 	switch {
 	case !ok, failed.Failure == forward.Unknown && reads(req):
@@ -172,6 +172,9 @@ func (r *Servers) update(ms []swim.Member, id string) {
 	if old.Cluster != 0 && next.Home.Cluster != old.Cluster {
 		r.log.Warn("agent: this agent's cluster is gone for good, and it uses the servers of another one from now on",
 			"was", fmt.Sprintf("%x", uint64(old.Cluster)), "now", fmt.Sprintf("%x", uint64(next.Home.Cluster)))
+	}
+	if old.Cluster == next.Home.Cluster && old.Epoch < next.Home.Epoch {
+		r.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.Home.Epoch.String())
 	}
 	if text := next.Strangers(); text != "" && text != said {
 		r.log.Warn("agent: " + text)

@@ -1,0 +1,60 @@
+package raft
+
+import (
+	"fmt"
+	"time"
+)
+
+// An Epoch identifies one history of a cluster. A new cluster is in epoch 0, and
+// each recovery (see [Raft.Recover]) begins a new one. A later recovery has a
+// higher epoch.
+//
+// The epoch is the upper part of a term, as in ZooKeeper's transaction IDs:
+//
+//	 62                        31 30      25 24              0
+//	+----------------------------+----------+-----------------+
+//	| Unix time of the recovery  |  server  |    elections    |
+//	+----------------------------+----------+-----------------+
+//	 \------------------ Epoch ------------/
+//
+// So every message, entry and snapshot carries it, and entries of two histories
+// never have the same term. The middle field separates recoveries that two servers
+// begin in the same second. Terms below 2^40 are in epoch 0.
+type Epoch uint64
+
+const (
+	electionBits = 25
+	serverBits   = 6
+	firstEpoch   = Epoch(1) << (40 - electionBits)
+	lastSecond   = 1<<32 - 1<<16 // in 2106; leaves room for recoveries after one with a wrong clock
+)
+
+// Epoch returns the history that the term belongs to.
+func (t Term) Epoch() Epoch {
+	if e := Epoch(t >> electionBits); e >= firstEpoch {
+		return e
+	}
+	return 0
+}
+
+// FirstTerm returns the lowest term of the epoch.
+func (e Epoch) FirstTerm() Term { return Term(e) << electionBits }
+
+// next returns an epoch above e for a recovery at the given Unix time. server is
+// the recovering server's position among the cluster's members.
+func (e Epoch) next(unix int64, server int) Epoch {
+	second := max(Epoch(min(max(unix, 0), lastSecond)), max(e, firstEpoch)>>serverBits+1)
+	return second<<serverBits | Epoch(server)%(1<<serverBits)
+}
+
+// String returns the time of the recovery and the server's position, as in
+// "2026-03-01T09:30:00Z/2", or "0".
+func (e Epoch) String() string {
+	if e == 0 {
+		return "0"
+	}
+	return fmt.Sprintf("%s/%d", time.Unix(int64(e>>serverBits), 0).UTC().Format(time.RFC3339), e%(1<<serverBits))
+}
+
+// Epoch returns the epoch of the last entry in this server's log.
+func (r *Raft) Epoch() Epoch { return r.log.lastTerm().Epoch() }
