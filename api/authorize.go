@@ -21,7 +21,7 @@ func (a *API) authorize(c *call, route *route, n *need, cached bool) error {
 	if a.cfg.Access == nil || n == nothing {
 		return nil
 	}
-	c.need, c.local = n, route.local
+	c.need, c.local = n, route.local || n == operatorOrRecovery
 	mayLag := reads(c.r.Method) || route.path == txnPath // a transaction that writes asks again
 	if !route.local && !route.leaderless && !cached && !(mayLag && a.effectiveMode(c) == state.Stale) {
 		return a.judgeNewest(c)

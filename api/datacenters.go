@@ -68,9 +68,14 @@ func (a *API) travel(c *call, datacenter string) error {
 }
 
 // catalogDatacenters answers the names of all datacenters.
-func (a *API) catalogDatacenters(*call) (any, error) {
+func (a *API) catalogDatacenters(c *call) (any, error) {
 	if a.cfg.Datacenters == nil {
 		return []string{a.cfg.Datacenter}, nil
+	}
+	if b, ok := a.cfg.Datacenters.(DatacenterBindings); ok {
+		if err := b.AwaitNames(c.r.Context()); err != nil {
+			return nil, err
+		}
 	}
 	return a.cfg.Datacenters.Names(), nil
 }

@@ -44,6 +44,10 @@ var (
 	operatorRead, operatorWrite = always(acl.Operator.Read("")), always(acl.Operator.Write(""))
 	keyringRead, keyringWrite   = always(acl.Keyring.Read("")), always(acl.Keyring.Write(""))
 
+	// A secondary datacenter may be unable to resolve any other token until it has
+	// accepted its rebuilt primary.
+	operatorOrRecovery = &need{text: "operator write, or the server's `agent_recovery` token"}
+
 	agentRead    = onAgent("agent read", acl.Agent.Read)
 	agentWrite   = onAgent("agent write", acl.Agent.Write)
 	ownNodeWrite = onAgent("node write", acl.Node.Write)

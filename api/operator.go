@@ -113,6 +113,8 @@ func (a *API) usageRoutes() []route {
 	return []route{
 		{path: "/v1/operator/usage", methods: []method{{"GET", "global", operatorRead, a.operatorUsage}}},
 		{path: "/v1/operator/wan", leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorWAN}}},
+		{path: "/v1/operator/datacenters", leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorDatacenters}}},
+		{path: "/v1/operator/datacenter/accept/", leaderless: true, methods: []method{{"PUT", "cluster", operatorOrRecovery, a.acceptDatacenter}}},
 	}
 }
 

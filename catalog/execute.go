@@ -26,6 +26,8 @@ type Asker struct {
 type Elsewhere struct {
 	// Nearest are the names of the other datacenters, nearest first.
 	Nearest []string
+	// Incomplete says that there may be datacenters that Nearest lacks.
+	Incomplete bool
 	// Ask returns the instances that the query selects in another datacenter,
 	// in any order. The query need not exist there, and does not fail over from
 	// there.
@@ -38,7 +40,7 @@ type Execution struct {
 	Sorted     bool   // by distance; otherwise the order is random
 	Datacenter string // of the instances; "" means this one
 	Failovers  int    // how many other datacenters were asked
-	Silent     int    // how many of those did not answer
+	Silent     int    // how many of those did not answer, plus one if some are not known yet
 }
 
 // Execute answers a query that Resolve has returned. The answer has the
@@ -70,6 +72,9 @@ func (s *State) Execute(q *Query, who Asker, elsewhere Elsewhere, rng *rand.Rand
 		if err != nil {
 			e.Silent++
 		}
+	}
+	if f := q.Service.Failover; elsewhere.Incomplete && e.Failovers < f.NearestN+len(f.Datacenters)+len(f.Targets) {
+		e.Silent++
 	}
 	return e
 }

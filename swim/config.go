@@ -45,8 +45,9 @@ type Config struct {
 	Incarnation Incarnation
 
 	// Refuse says why the group must not get new members, or returns nil. It is
-	// given the newcomers, all of them live, and the members that are known. A join
-	// that would bring such newcomers fails at both ends. It may be nil.
+	// given the newcomers, all of them live, and the members that are known. A member
+	// whose description changes is a newcomer again. In a join, the other end comes
+	// first, and a refusal fails the join at both ends. It may be nil.
 	Refuse func(newcomers, members []Member) error
 
 	Timing

@@ -1,14 +1,15 @@
 package swim
 
-// strangers returns why this group must not get the live members in records that
-// are not live members of it yet. It returns nil if it may.
+// strangers returns why this group must not get the newcomers in the records that
+// another node has sent, or nil. The first record is the sender's. If it is a member
+// already, hear judges the records one by one instead.
 func (p *Pool) strangers(records []record) error {
-	if p.cfg.Refuse == nil {
+	if p.cfg.Refuse == nil || len(records) == 0 || !p.isNew(records[0].claim) {
 		return nil
 	}
 	var newcomers []Member
 	for _, r := range records {
-		if r.state.Live() && !p.isLive(string(r.Name)) {
+		if r.state.Live() && p.isNew(r.claim) {
 			newcomers = append(newcomers, r.claim.public())
 		}
 	}
@@ -18,7 +19,14 @@ func (p *Pool) strangers(records []record) error {
 // isStranger reports whether an Alive would bring a member that this group must
 // not get. It may come from a member that did not know better.
 func (p *Pool) isStranger(c claim) bool {
-	return p.cfg.Refuse != nil && c.state == Alive && !p.isLive(string(c.Name)) && p.refuse([]Member{c.public()}) != nil
+	return p.cfg.Refuse != nil && c.state == Alive && p.isNew(c) && p.refuse([]Member{c.public()}) != nil
+}
+
+// isNew reports whether a claim describes another node that is not a live member in
+// that form. A stranger may have the name and the address of a live member.
+func (p *Pool) isNew(c claim) bool {
+	m := p.members.byName[string(c.Name)]
+	return m == nil || m != p.self && (!m.State.Live() || !m.equals(c))
 }
 
 func (p *Pool) refuse(newcomers []Member) error {
@@ -31,11 +39,6 @@ func (p *Pool) refuse(newcomers []Member) error {
 		p.stats.Dropped.Strangers += uint64(len(newcomers))
 	}
 	return err
-}
-
-func (p *Pool) isLive(name string) bool {
-	m := p.members.byName[name]
-	return m != nil && m.State.Live()
 }
 
 // public returns the member that an Alive describes.

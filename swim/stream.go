@@ -164,11 +164,8 @@ func (p *Pool) StreamRequest(now time.Duration, from netip.AddrPort, b []byte) (
 		case kindJoin:
 			return p.frame(p.admission(s.node)), nil
 		case kindMembers:
-			// News from a member is judged one by one: see hear.
-			if len(s.records) > 0 && !p.isLive(string(s.records[0].Name)) {
-				if err := p.strangers(s.records); err != nil {
-					return nil, fmt.Errorf("swim: serve stream from %v: %w", from, err)
-				}
+			if err := p.strangers(s.records); err != nil {
+				return nil, fmt.Errorf("swim: serve stream from %v: %w", from, err)
 			}
 			p.merge(sections)
 			return p.frame(p.state()), nil

@@ -40,6 +40,27 @@ func (o Operator) WAN(ctx context.Context) (servers []api.ServerReach, err error
 	return servers, err
 }
 
+// Datacenters returns which cluster has each datacenter's name, and which clusters
+// wait to be accepted.
+func (o Operator) Datacenters(ctx context.Context) (all []api.DatacenterBinding, err error) {
+	_, err = o.c.get(ctx, "/v1/operator/datacenters", nil, &all)
+	return all, err
+}
+
+// AcceptDatacenter gives a name to the cluster that was built in place of the one that
+// had it. cluster selects one of several candidates, and may otherwise be "".
+func (o Operator) AcceptDatacenter(ctx context.Context, name, cluster string) (r api.AcceptResult, err error) {
+	if name == "" {
+		return r, errors.New("accept a datacenter: the name is empty")
+	}
+	query := url.Values{}
+	if cluster != "" {
+		query.Set("cluster", cluster)
+	}
+	_, err = o.c.send(ctx, "PUT", "/v1/operator/datacenter/accept/"+name, query, nil, &r)
+	return r, err
+}
+
 // RemovePeer removes the server with this ID from the Raft configuration. It
 // returns when the change is committed.
 func (o Operator) RemovePeer(ctx context.Context, id string) error {

@@ -34,6 +34,7 @@ func commands() []command {
 		catalogDatacentersCommand, catalogNodesCommand, catalogServicesCommand,
 		raftListPeersCommand, raftRemovePeerCommand, raftTransferLeaderCommand, raftRecoverCommand,
 		autopilotGetCommand, autopilotSetCommand, autopilotHealthCommand, autopilotStateCommand, usageCommand,
+		datacenterListCommand, datacenterAcceptCommand,
 		keygenCommand, keyringCommand, rttCommand,
 		tlsCACreateCommand, tlsCertCreateCommand, tlsCertCheckCommand,
 		snapshotSaveCommand, snapshotRestoreCommand, snapshotInspectCommand,
@@ -62,9 +63,10 @@ var groups = map[string]string{
 	"tls ca":   "make a certificate authority",
 	"tls cert": "make and check the certificates of agents and people",
 
-	"operator raft":      "see and change who replicates the log, and who leads",
-	"operator usage":     "count what is registered",
-	"operator autopilot": "see how the servers are, and how they are looked after",
+	"operator raft":       "see and change who replicates the log, and who leads",
+	"operator datacenter": "see and change which cluster has a datacenter's name",
+	"operator usage":      "count what is registered",
+	"operator autopilot":  "see how the servers are, and how they are looked after",
 }
 
 // streams are the standard streams of a command.

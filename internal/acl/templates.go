@@ -88,3 +88,8 @@ func Recovery(node string) Identity {
 	s.add(Label{Node, true, ""}, Read)
 	return Identity{Token: &Token{AccessorID: "agent-recovery:" + node, Local: true}, Rules: []*Ruleset{s}}
 }
+
+// IsRecovery reports whether the identity is that of an agent's recovery token.
+func (id Identity) IsRecovery() bool {
+	return id.Token != nil && strings.HasPrefix(id.Token.AccessorID, "agent-recovery:")
+}

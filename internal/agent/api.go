@@ -35,6 +35,9 @@ func (h agentAPI) Members(wan bool) []api.Member {
 		return []api.Member{}
 	}
 	ms := p.Members()
+	if wan {
+		ms = h.others.withAbsent(ms)
+	}
 	out := make([]api.Member, len(ms))
 	for i, m := range ms {
 		out[i] = apiMember(m)

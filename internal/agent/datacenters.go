@@ -12,6 +12,7 @@ import (
 	"praetor/internal/agent/transport"
 	"praetor/internal/network"
 	"praetor/internal/roster"
+	"praetor/internal/wan"
 	"praetor/swim"
 )
 
@@ -19,10 +20,37 @@ import (
 // from the WAN pool. Do makes a request in another one.
 type datacenters struct {
 	*transport.Datacenters
-	self string       // this server's name in the WAN pool
-	pool *gossip.Pool // nil if the server is not in the WAN pool
+	self   string       // this server's name in the WAN pool
+	pool   *gossip.Pool // nil if the server is not in the WAN pool
+	binder *binder      // nil if pool is
 
 	network network.Network
+}
+
+func (a *Agent) newDatacenters(ctx context.Context) *datacenters {
+	d := transport.NewDatacenters(ctx, a.dialer(a.trust.GreetWAN), a.cfg.Node.Datacenter, a.id, a.cfg.Raft.LeaderWait, a.log)
+	d.Self = func() roster.Identity { return a.driver.server.Status().Identity }
+	return &datacenters{Datacenters: d, network: a.opts.Network, self: a.cfg.Node.Name + "." + a.cfg.Node.Datacenter}
+}
+
+// members returns a list of servers from the directory.
+func (d *datacenters) members(list func(*wan.Directory) []swim.Member) (ms []swim.Member) {
+	d.View(func(dir *wan.Directory) { ms = list(dir) })
+	return ms
+}
+
+// withAbsent adds to the members of the WAN pool the servers that are known only from
+// bindings, so that an operator can see and remove them.
+func (d *datacenters) withAbsent(ms []swim.Member) []swim.Member {
+	return slices.Concat(ms, slices.DeleteFunc(d.members((*wan.Directory).Absent), func(absent swim.Member) bool {
+		return slices.ContainsFunc(ms, func(m swim.Member) bool { return m.Name == absent.Name })
+	}))
+}
+
+// nearest returns the other datacenters by distance, and whether there may be more.
+func (d *datacenters) nearest() (names []string, incomplete bool) {
+	d.View(func(dir *wan.Directory) { names, incomplete = dir.Names()[1:], dir.Joining })
+	return names, incomplete
 }
 
 var _ api.Datacenters = (*datacenters)(nil)

@@ -70,7 +70,10 @@ func (a *Agent) lookupConfig() lookup.Config {
 
 // elsewhere returns how a prepared query on this server reaches other datacenters.
 func (a *Agent) elsewhere(ctx context.Context) catalog.Elsewhere {
-	return a.lookups.Elsewhere(ctx, a.others.Datacenters.Names()[1:]) // without our own, the first
+	names, incomplete := a.others.nearest()
+	e := a.lookups.Elsewhere(ctx, names)
+	e.Incomplete = incomplete
+	return e
 }
 
 // distanceEvery is how often a server sorts the other datacenters by distance for the

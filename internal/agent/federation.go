@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/netip"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 	"praetor/internal/roster"
 	"praetor/internal/slowlock"
 	"praetor/internal/wan"
+	"praetor/swim"
 )
 
 // federation keeps the servers of this datacenter together: all of them are in the
@@ -43,6 +46,7 @@ const fileTurn = "wan.json"
 const (
 	compareEvery = time.Minute
 	compareSoon  = time.Second
+	clusterPoll  = 100 * time.Millisecond // while the server belongs to no cluster
 )
 
 func isOut(turn uint64) bool { return turn%2 == 1 }
@@ -102,7 +106,10 @@ func (f *federation) run(ctx context.Context) {
 	defer func() { stop() }()
 	searches := false
 	for ctx.Err() == nil {
-		out := f.follow(ctx)
+		// Until the server belongs to a cluster, others could not tell whether it is
+		// entitled to its datacenter's name. Until it has bindings, it cannot tell of them.
+		formed := f.others.Self().Cluster != 0 && f.others.binder.ready.Load()
+		out := f.follow(ctx) || !formed
 		if searches && out {
 			stop()
 		} else if !searches && !out {
@@ -111,25 +118,31 @@ func (f *federation) run(ctx context.Context) {
 			f.goRun(func() { f.search(searching) })
 		}
 		searches = !out
-		f.joinNeighbors(ctx)
-		f.wait(ctx)
+		if formed {
+			f.joinNeighbors(ctx)
+			f.wait(ctx)
+		} else {
+			sleep(ctx, clusterPoll)
+		}
+	}
+}
+
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
 // wait returns when it is time to compare the pools.
 func (f *federation) wait(ctx context.Context) {
-	every := compareEvery
-	if f.driver.server.Status().Cluster == 0 {
-		every = compareSoon // the others must hear soon which cluster this server joins
-	}
 	select {
-	case <-time.After(every):
-		return
+	case <-time.After(compareEvery):
 	case <-f.changed:
-	case <-ctx.Done():
-	}
-	select {
-	case <-time.After(compareSoon):
+		sleep(ctx, compareSoon)
 	case <-ctx.Done():
 	}
 }
@@ -137,7 +150,7 @@ func (f *federation) wait(ctx context.Context) {
 // search joins the other datacenters that are configured, or that were known before the
 // restart.
 func (f *federation) search(ctx context.Context) {
-	if err := f.wan.JoinGroup(ctx, func() {}); err != nil {
+	if err := f.wan.JoinGroup(ctx, f.others.binder.targetsAnswered); err != nil {
 		f.log.Error("agent: stays out of the pool of all datacenters", "pool", "wan", "error", err)
 	}
 }
@@ -178,6 +191,7 @@ func (f *federation) enter(ctx context.Context, out bool) error {
 		return err
 	}
 	f.out.Store(out)
+	f.others.binder.change(func(d *wan.Directory) { d.SetOut(out) })
 	f.log.Info("agent: an operator has changed whether this datacenter is in the WAN pool", "pool", "wan", "in", !out)
 	return nil
 }
@@ -186,7 +200,7 @@ func (f *federation) enter(ctx context.Context, out bool) error {
 // pool.
 func (f *federation) joinNeighbors(ctx context.Context) {
 	var joins sync.WaitGroup
-	for name, addr := range wan.Missing(f.cfg.Node.Datacenter, f.lan.Members(), f.wan.Members(), uint16(f.cfg.Ports.SerfWAN)) {
+	for name, addr := range f.missingNeighbors() {
 		joins.Go(func() {
 			if err := f.wan.JoinOne(ctx, addr.String()); err != nil {
 				f.log.Debug("agent: a server of this datacenter is missing in the WAN pool", "pool", "wan", "member", name, "error", err)
@@ -194,6 +208,20 @@ func (f *federation) joinNeighbors(ctx context.Context) {
 		})
 	}
 	joins.Wait()
+}
+
+// missingNeighbors returns the servers of this cluster that are not in the WAN pool.
+func (a *Agent) missingNeighbors() map[string]netip.AddrPort {
+	return wan.Missing(a.cfg.Node.Datacenter, a.neighbors(), a.wan.Members(), uint16(a.cfg.Ports.SerfWAN))
+}
+
+// neighbors returns the other servers of this cluster in the LAN pool.
+func (a *Agent) neighbors() []swim.Member {
+	own := a.others.Self().Cluster
+	return slices.DeleteFunc(slices.Clone(a.lan.Members()), func(m swim.Member) bool {
+		s := roster.AgentOf(m)
+		return !s.Server || m.ID == a.id || m.State.Gone() || s.SaysCluster && s.Cluster != own
+	})
 }
 
 // join joins the servers of another datacenter through one of them. It ends what leave
@@ -205,7 +233,11 @@ func (f *federation) join(ctx context.Context, addr string) error {
 	if err := f.enter(ctx, false); err != nil {
 		return err
 	}
+	_ = f.wan.SetTags(ctx, f.wanTags()) // the cluster may have just formed; fails if the agent stops
 	err := f.wan.JoinOne(ctx, addr)
+	if err != nil {
+		err = f.others.binder.explain(ctx, err)
+	}
 	if !out {
 		return err
 	}

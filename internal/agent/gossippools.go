@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"praetor/internal/agent/transport"
 	"praetor/internal/driver/join"
 	"praetor/internal/roster"
-	"praetor/internal/wan"
 	"praetor/swim"
 )
 
@@ -77,7 +75,10 @@ func (a *Agent) buildWAN(c loop.Clock, port *gossip.Port) error {
 	j.Attempts = 0 // a datacenter works without the others
 	f := &federation{Agent: a, changed: make(chan struct{}, 1), turn: turn}
 	f.out.Store(isOut(turn))
-	events := gossip.Events{Changed: func(ms []swim.Member) { a.others.changed(ms); f.look() }}
+	if a.others.binder, err = a.newBinder(isOut(turn)); err != nil {
+		return err
+	}
+	events := gossip.Events{Changed: func(ms []swim.Member) { a.others.changed(ms); a.others.binder.look(); f.look() }}
 	a.wan = gossip.NewPool(c, core, port, j, events, a.log.With("pool", "wan"))
 	a.others.pool, a.federation = a.wan, f
 	return nil
@@ -105,10 +106,13 @@ func (a *Agent) newWANCore(now time.Duration, out bool, guard *gossip.Guard) (*s
 	g.PacketSize = guard.Fitting(g.PacketSize)
 	g.Tags = a.wanTags()
 	g.ReapAfter = a.cfg.Join.ForgetWAN
-	g.Refuse = wan.Clash
+	g.Refuse = func(newcomers, members []swim.Member) error { return a.others.binder.refuse(newcomers, members) }
 	if only := onlyFrom("serf_wan_allowed_cidrs", a.cfg.Join.AllowedWAN); only != nil {
 		g.Refuse = func(newcomers, members []swim.Member) error {
-			return cmp.Or(only(newcomers, members), wan.Clash(newcomers, members))
+			if err := only(newcomers, members); err != nil {
+				return err
+			}
+			return a.others.binder.refuse(newcomers, members)
 		}
 	}
 	return swim.New(now, g)
@@ -120,6 +124,7 @@ func (a *Agent) serveWAN(ctx context.Context) {
 	a.goRun(func() { a.wan.Loop.Run(ctx) })
 	a.goRun(func() { a.wan.Run(ctx) })
 	a.goRun(func() { a.federation.run(ctx) })
+	a.goRun(func() { a.others.binder.run(ctx) })
 }
 
 func (a *Agent) gossipConfig() swim.Config {
@@ -225,7 +230,9 @@ func (a *Agent) forceLeave(ctx context.Context, name string, prune bool) error {
 	case err == nil:
 		_ = a.wan.ForceLeave(ctx, name+"."+a.cfg.Node.Datacenter, prune) // ignore the error: most members are not in this pool
 	case errors.Is(err, swim.ErrNoMember):
-		err = a.wan.ForceLeave(ctx, name, prune)
+		if err = a.wan.ForceLeave(ctx, name, prune); a.others.binder.forget(name) {
+			return nil
+		}
 	}
 	return err
 }

@@ -29,11 +29,7 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 	a.lan = a.newLAN(c, core.Pool, ls.gossip)
 	d := newDriver(core, a.lan, a.fail, a.log)
 	a.driver = d
-	a.others = &datacenters{
-		Datacenters: transport.NewDatacenters(ctx, a.dialer(a.trust.GreetWAN), a.cfg.Node.Datacenter, a.id, a.cfg.Raft.LeaderWait, a.log),
-		network:     a.opts.Network,
-		self:        a.cfg.Node.Name + "." + a.cfg.Node.Datacenter,
-	}
+	a.others = a.newDatacenters(ctx)
 	a.cluster = ownServer{&dns.Snapshot{State: d.catalog, Datacenter: a.cfg.Node.Datacenter, Elsewhere: a.elsewhere}, d}
 	d.links = transport.NewLinks(ctx, a.dialer(a.trust.GreetLAN), raft.NodeID(a.id),
 		func(m server.PeerMessage) {
@@ -65,9 +61,10 @@ func (a *Agent) serveServers(ctx context.Context, l net.Listener, users http.Han
 		st := a.driver.server.Status()
 		return st.Address, a.driver.Now() - st.LeaderSince
 	}, answers)
-	answers = transport.OnlyOwn(a.driver.server.Status, answers)
+	answers = transport.OnlyOwn(a.driver.server.Status, a.others.OnlyAccepted(answers))
 	port := transport.NewPort(l, limit.SystemFiles().Port(transport.PortConns+transport.PortReserve), answers, a.driver.receive, a.log)
 	port.Secure(a.trust)
+	a.others.binder.serve(port)
 	a.goRun(func() { port.Run(ctx) })
 	a.goRun(func() { a.reportWaiting(ctx) })
 	if a.driver.disk != nil {

@@ -1,11 +1,13 @@
 package agent
 
 import (
+	"slices"
 	"time"
 
 	"praetor/api"
 	"praetor/internal/agent/transport"
 	"praetor/internal/agent/trust"
+	"praetor/internal/wan"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -14,7 +16,7 @@ import (
 // do before the first connection.
 func (a *Agent) newTrust() (*trust.Policy, error) {
 	lan := trust.Pool{Keys: a.guard.Keys, Members: func() []swim.Member { return a.lan.Members() }}
-	wan := trust.Pool{
+	all := trust.Pool{
 		Keys: func() []keyring.Key {
 			if a.wan == nil {
 				return nil
@@ -25,10 +27,10 @@ func (a *Agent) newTrust() (*trust.Policy, error) {
 			if a.wan == nil {
 				return nil
 			}
-			return a.wan.Members()
+			return slices.Concat(a.wan.Members(), a.others.members((*wan.Directory).Outsiders))
 		},
 	}
-	return trust.New(a.cfg, lan, wan, a.log)
+	return trust.New(a.cfg, lan, all, a.log)
 }
 
 // dialer returns how this agent connects to the server port of others.

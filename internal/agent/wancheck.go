@@ -46,7 +46,7 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 		for n, reach := range []func() error{
 			func() error { return d.pool.Ping(ctx, m.Name) },
 			func() error { return d.connect(ctx, m.Addr.String()) },
-			func() error { return d.Reach(ctx, a.Addr) },
+			func() error { return d.Reach(ctx, a.Addr, roster.Identity{}) },
 		} {
 			checks.Go(func() { check(ctx, &servers[i].Paths[n], reach) })
 		}

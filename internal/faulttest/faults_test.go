@@ -42,6 +42,7 @@ var procedures = []fault{
 	{"rotate the agents' tokens", rotateTokens, layout.acl},
 	{"rotate the CA", rotateCertificates, certified},
 	{"leave and rejoin the WAN", leaveWAN, twoDatacenters},
+	{"rebuild a datacenter and accept it", rebuildDatacenter, twoDatacenters},
 }
 
 // mistakes are what operators do although the manual says otherwise.

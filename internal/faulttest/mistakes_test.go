@@ -78,7 +78,8 @@ func peersFileOnOne(in *incident) {
 }
 
 // copyDatacenter starts new servers with the configuration of the second datacenter. They
-// form a cluster of their own with the same name. Later the real servers restart.
+// form a cluster of their own with the same name. Later the real servers restart, and
+// meanwhile a server of the first datacenter may restart or lose its disk.
 func copyDatacenter(in *incident) {
 	in.user = in.in(in.dcs[1])
 	var copies []*node
@@ -89,7 +90,13 @@ func copyDatacenter(in *incident) {
 	}
 	in.sleep(5 * time.Second)
 	in.powerOff(in.dc.servers...)
+	caller := pick(in.rng, in.dcs[0].servers...)
+	if in.crash(caller); in.rng.IntN(2) == 0 {
+		in.replace(caller)
+	}
+	in.operator.restart(caller)
 	in.carryOn()
+	in.expectNoWrites(in.dc)
 	in.operator.restartAll()
 	in.carryOn()
 	for _, n := range copies {

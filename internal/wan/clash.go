@@ -5,26 +5,65 @@ import (
 	"strings"
 
 	"praetor/internal/roster"
+	"praetor/raft"
 	"praetor/swim"
 )
 
-// Clash returns an error if newcomers to the WAN pool belong to another cluster than
-// the members of the same datacenter: two clusters have one name, and a request for it
-// could go to either. It is a [swim.Config] Refuse.
+// Refuse returns an error if newcomers must not enter the WAN pool because their
+// datacenter's name belongs to another cluster. It is a [swim.Config] Refuse.
 //
-// A server that belongs to no cluster yet may come in, and so may one of the first
-// release, which does not say to which cluster it belongs. A cluster that was built
-// anew may come in once the old servers have failed or left.
-func Clash(newcomers, members []swim.Member) error {
-	for _, n := range newcomers {
+// The first newcomer is the one that asks. The others make its join fail only if it
+// would unite two running clusters of one name. Otherwise the pool drops them one by
+// one, so a stranger in the pool of a third datacenter cannot lock out the real cluster.
+func (d *Directory) Refuse(newcomers, members []swim.Member) (err error) {
+	for i, n := range newcomers {
 		a := roster.AgentOf(n)
-		if holder := other(a, members); a.Cluster != 0 && holder != nil {
-			return fmt.Errorf("two clusters are called %q: that of %s at %v and that of %s at %v. "+
-				"Start one of them with another -datacenter; if one was built in place of the other, stop what is left of the old one",
-				a.Datacenter, holder.Name, holder.Addr, n.Name, n.Addr)
+		c := d.datacenters[strings.ToLower(a.Datacenter)]
+		holder := other(a, members)
+		var why error
+		switch {
+		case d.isOwn(a.Datacenter):
+			if a.Cluster == 0 || d.Self.Cluster == 0 || a.Cluster == d.Self.Cluster {
+				continue
+			}
+			why, holder = &TakenError{d.own, d.own, d.Self.Cluster, a.Cluster}, nil
+			if i > 0 && c.Cluster != d.Self.Cluster {
+				d.refused = &TakenError{d.own, roster.AgentOf(newcomers[0]).Datacenter, a.Cluster, d.Self.Cluster}
+			}
+		case !a.SaysCluster: // a server of the first release
+			continue
+		case c != nil && c.Cluster != 0 && a.Cluster == 0:
+			why, holder = fmt.Errorf("it may enter once it belongs to the cluster of datacenter %q", c.Name), nil
+		case c != nil && c.Cluster != 0:
+			why = d.CheckCaller(a.Datacenter, a.Cluster)
+		case holder != nil && a.Cluster != 0:
+			why = &TakenError{a.Datacenter, d.own, roster.AgentOf(*holder).Cluster, a.Cluster}
+		}
+		if why == nil {
+			continue
+		}
+		d.sight(peerOf(n), false)
+		if err == nil && holder != nil {
+			err = fmt.Errorf("%s at %v is refused while %s at %v is a member: %w", n.Name, n.Addr, holder.Name, holder.Addr, why)
+		} else if i == 0 {
+			err = fmt.Errorf("%s at %v is refused: %w", n.Name, n.Addr, why)
 		}
 	}
-	return nil
+	return err
+}
+
+// A TakenError says that a datacenter's name belongs to another cluster.
+type TakenError struct {
+	Datacenter       string
+	In               string // the datacenter that says so
+	Holder, Claimant raft.ClusterID
+}
+
+// Error says what to do about a copied configuration and about a rebuilt datacenter.
+func (e *TakenError) Error() string {
+	return fmt.Sprintf("two clusters are called %q: in %s the name belongs to cluster %x, not to cluster %x. "+
+		"Start the second one with another -datacenter; if it replaces the first, stop the old servers and run 'praetor operator datacenter accept %s' in another datacenter",
+		e.Datacenter, e.In, uint64(e.Holder), uint64(e.Claimant), e.Datacenter)
 }
 
 // other returns a live member of a's datacenter that belongs to another cluster. It

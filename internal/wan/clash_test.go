@@ -46,11 +46,11 @@ func TestTwoClustersOfOneNameDoNotMeet(t *testing.T) {
 		// Servers of the first release do not say it.
 		{"1.dc1", "9.dc1=8", ""},
 		{"1.dc1=7", "9.dc1", ""},
-		// The datacenter was built anew.
+		// The name is not bound yet, and its first cluster is gone.
 		{"1.dc1=7/dead 2.dc1=7/dead 4.dc2=5", "1.dc1=8", ""},
 		{"1.dc1=8 2.dc1=7 4.dc2=5", "3.dc1=8", ""},
 	} {
-		err := Clash(ofCluster(t, c.newcomers), ofCluster(t, c.members))
+		err := New("dc0", "a").Refuse(ofCluster(t, c.newcomers), ofCluster(t, c.members))
 		if (err == nil) != (c.refused == "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 			t.Errorf("%s comes to %s: %v, want %q", c.newcomers, c.members, err, c.refused)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"math"
 	"net/netip"
 	"slices"
@@ -12,21 +13,45 @@ import (
 
 	"praetor/internal/driver/forward"
 	"praetor/internal/roster"
+	"praetor/raft"
 	"praetor/swim"
 )
 
 // Directory is what a server knows about all datacenters; see [New].
 type Directory struct {
+	// Self is the identity of this server's cluster. The driver keeps it current.
+	Self roster.Identity
+	// Joining is set by the driver while there may be datacenters that this server has
+	// not heard of yet.
+	Joining bool
+
 	own         string
 	id          string
+	out         bool                   // the own datacenter has left the WAN pool
+	members     []swim.Member          // the servers in the WAN pool, in this server's own order
 	datacenters map[string]*datacenter // by name in lower case
+
+	sightings []sighting
+	news      bool        // see Sighted
+	refused   *TakenError // see Refused
 }
 
 type datacenter struct {
-	name     string
+	Binding // Cluster is 0 while the name is free
+
+	stored      raft.ClusterID // the cluster in the binding on disk
+	unbound     bool           // the name is free, and its servers state or await a cluster
+	inGossip    bool           // the WAN pool has a member of the bound cluster, in any state
+	absentSince time.Duration  // see Expire
+
 	pool     *forward.Pool
 	distance time.Duration // the median round-trip time to its servers
 }
+
+func (c *datacenter) hasName(name string) bool { return strings.EqualFold(c.Name, name) }
+
+// listed reports whether the datacenter has servers.
+func (c *datacenter) listed() bool { return c.unbound || len(c.pool.Addrs()) > 0 }
 
 // unknown is a distance that was not measured. It is longer than any that was.
 const unknown = time.Duration(math.MaxInt64)
@@ -35,39 +60,109 @@ const unknown = time.Duration(math.MaxInt64)
 // server's own. It gives each server of a datacenter another order in which to ask
 // the servers of the next, so that they share the load.
 func New(own, id string) *Directory {
-	return &Directory{own, id, map[string]*datacenter{strings.ToLower(own): {name: own, pool: new(forward.Pool)}}}
+	d := &Directory{own: own, id: id, datacenters: map[string]*datacenter{}}
+	d.named(own).distance = 0
+	return d
 }
 
-// Update replaces the servers by those in the WAN pool. rtt returns the round-trip
-// time to a member, or 0 if it was not measured.
+func (d *Directory) isOwn(name string) bool { return strings.EqualFold(name, d.own) }
+
+// named returns the datacenter with a name, and adds it if it is new.
+func (d *Directory) named(name string) *datacenter {
+	key := strings.ToLower(name)
+	if d.datacenters[key] == nil {
+		d.datacenters[key] = &datacenter{Binding: Binding{Name: name}, pool: new(forward.Pool), distance: unknown}
+	}
+	return d.datacenters[key]
+}
+
+func (d *Directory) sorted() (all []*datacenter) {
+	for _, key := range slices.Sorted(maps.Keys(d.datacenters)) {
+		all = append(all, d.datacenters[key])
+	}
+	return all
+}
+
+// Update takes the servers from the members of the WAN pool. rtt returns the
+// round-trip time to a member, or 0 if it was not measured.
 func (d *Directory) Update(members []swim.Member, rtt func(member string) time.Duration) {
-	all := New(d.own, d.id).datacenters
-	rtts := map[string][]time.Duration{}
-	servers := map[string][]forward.Server{}
-	shuffled := func(m swim.Member) uint32 { return crc32.ChecksumIEEE([]byte(d.id + m.Name)) }
-	for _, m := range slices.SortedStableFunc(slices.Values(members), func(a, b swim.Member) int { return cmp.Compare(shuffled(a), shuffled(b)) }) {
+	d.members = slices.DeleteFunc(slices.Clone(members), func(m swim.Member) bool {
 		a := roster.AgentOf(m)
-		name := strings.ToLower(a.Datacenter)
-		if !a.Server || m.State.Gone() || name == "" {
-			continue
-		}
-		if all[name] == nil {
-			all[name] = &datacenter{name: a.Datacenter, pool: new(forward.Pool)}
-		}
-		servers[name] = append(servers[name], forward.Server{Addr: a.Addr, Avoid: m.State == swim.Dead})
-		if t := rtt(m.Name); t > 0 {
-			rtts[name] = append(rtts[name], t)
+		return !a.Server || a.Datacenter == ""
+	})
+	slices.SortStableFunc(d.members, func(a, b swim.Member) int { return cmp.Compare(d.rank(a.Name), d.rank(b.Name)) })
+	rtts := map[*datacenter][]time.Duration{}
+	for _, m := range d.members {
+		c := d.named(roster.AgentOf(m).Datacenter)
+		if t := rtt(m.Name); t > 0 && !m.State.Gone() {
+			rtts[c] = append(rtts[c], t)
 		}
 	}
-	for name, c := range all { // unordered: each is updated alone
-		if old := d.datacenters[name]; old != nil {
-			c.pool = old.pool
-		}
-		c.pool.Update(servers[name])
-		c.distance = median(rtts[name])
+	for _, c := range d.sorted() {
+		c.distance = median(rtts[c])
 	}
-	all[strings.ToLower(d.own)].distance = 0
-	d.datacenters = all
+	d.named(d.own).distance = 0
+	d.refresh()
+}
+
+func (d *Directory) rank(server string) uint32 { return crc32.ChecksumIEEE([]byte(d.id + server)) }
+
+// SetOut says whether the own datacenter has left the WAN pool. While it is out, the
+// other datacenters have no servers, but their names stay bound.
+func (d *Directory) SetOut(out bool) {
+	d.out = out
+	d.refresh()
+}
+
+// refresh brings the datacenters' servers in line with the members and the bindings.
+func (d *Directory) refresh() {
+	members := map[*datacenter][]swim.Member{}
+	for _, m := range d.members {
+		c := d.named(roster.AgentOf(m).Datacenter)
+		members[c] = append(members[c], m)
+	}
+	for _, c := range d.sorted() {
+		if d.isOwn(c.Name) || d.out {
+			c.Servers, c.unbound = nil, false
+			c.pool.Update(nil)
+		} else {
+			d.refreshOne(c, members[c])
+		}
+	}
+	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return d.out || d.accepts(s.Datacenter, s.Identity) })
+}
+
+// refreshOne selects the servers of another datacenter from the members with its name.
+// The stored servers stand in for them until gossip knows the bound cluster.
+func (d *Directory) refreshOne(c *datacenter, members []swim.Member) {
+	var servers []Server
+	var usable []forward.Server
+	inGossip := false
+	c.unbound = false
+	for _, m := range members {
+		a := roster.AgentOf(m)
+		bound := c.Cluster != 0 && a.Cluster == c.Cluster || !a.SaysCluster && c.Version == 0
+		inGossip = inGossip || bound
+		switch {
+		case m.State.Gone():
+		case bound:
+			servers = append(servers, serverOf(m))
+			usable = append(usable, forward.Server{Addr: a.Addr, Avoid: m.State == swim.Dead || a.Epoch < c.Epoch})
+		case c.Cluster == 0:
+			c.unbound = true
+		}
+	}
+	renamed := c.Cluster != 0 && c.Cluster == d.Self.Cluster
+	if inGossip || c.inGossip || renamed { // if gossip knew the cluster and no longer does, it has reaped it
+		slices.SortFunc(servers, func(a, b Server) int { return cmp.Compare(a.Name, b.Name) })
+		c.setServers(servers)
+	} else {
+		for _, s := range slices.SortedFunc(slices.Values(c.Servers), func(a, b Server) int { return cmp.Compare(d.rank(a.Name), d.rank(b.Name)) }) {
+			usable = append(usable, forward.Server{Addr: s.Addr})
+		}
+	}
+	c.inGossip = inGossip
+	c.pool.Update(usable)
 }
 
 // median returns the median of all, or unknown if there is none.
@@ -82,16 +177,13 @@ func median(all []time.Duration) time.Duration {
 // Names returns the names of all known datacenters: the own one first, then the
 // others by distance. Those at the same distance are sorted by name.
 func (d *Directory) Names() []string {
-	all := make([]*datacenter, 0, len(d.datacenters))
-	for _, c := range d.datacenters { // unordered: they are sorted below
-		all = append(all, c)
-	}
+	all := slices.DeleteFunc(d.sorted(), func(c *datacenter) bool { return !c.listed() && !d.isOwn(c.Name) })
 	slices.SortFunc(all, func(a, b *datacenter) int {
-		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.name, b.name))
+		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.Name, b.Name))
 	})
 	names := make([]string, len(all))
 	for i, c := range all {
-		names[i] = c.name
+		names[i] = c.Name
 	}
 	return names
 }

@@ -19,8 +19,14 @@
 // If gossip says that a server has failed, that is a hint: maybe only the link
 // between two other datacenters is cut. Such a server is asked last, but it is asked.
 //
-// [Missing] and [Clash] keep the pool in order: all servers of a datacenter are in it,
-// and no two clusters of one name.
+// A name belongs to one cluster. Each server stores a [Binding] for each name, and
+// routes only to servers of the bound cluster. Servers exchange their bindings in a
+// [Message]: the higher version wins, and then the cluster that was seen first. Gossip
+// can only suggest a cluster for a name that no other server has bound.
+//
+// [Missing] and [Directory.Refuse] keep the pool in order: all servers of a datacenter
+// are in it, and no second cluster of a name. A refused cluster is a [Candidate] until
+// it stops or an operator accepts it.
 //
 // No election, write or lookup in the own datacenter needs this package.
 package wan

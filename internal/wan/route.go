@@ -1,6 +1,7 @@
 package wan
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -10,16 +11,48 @@ import (
 // Route returns the servers of a datacenter. from is the datacenter that forwarded
 // the request here, if any. Such a request is not forwarded again, so that none can
 // travel in a circle: the error is a [CircleError]. If the datacenter is not known,
-// it is a [NoPathError].
+// it is a [NoPathError]. [ErrWait] means that the answer is not known yet.
 func (d *Directory) Route(datacenter, from string) (*forward.Pool, error) {
 	if from != "" {
 		return nil, &CircleError{from, d.own, datacenter}
 	}
 	c := d.datacenters[strings.ToLower(datacenter)]
-	if c == nil {
+	if err := d.undecided(c, datacenter); err != nil {
+		return nil, err
+	}
+	if c == nil || !c.listed() {
 		return nil, &NoPathError{datacenter, d.Names()}
 	}
 	return c.pool, nil
+}
+
+// ErrWait says that this server does not know yet which cluster has a name, if any.
+var ErrWait = errors.New("this server has not learned yet which cluster has that name; try again")
+
+// undecided returns an error if a datacenter, which may be nil, can neither be used nor
+// be reported as absent.
+func (d *Directory) undecided(c *datacenter, name string) error {
+	listed := c != nil && c.listed()
+	if listed && !c.unbound && c.stored == c.Cluster {
+		return nil
+	}
+	// Clients recognize these errors by their first words.
+	const format = "Remote DC has no server currently reachable: datacenter %q: %w"
+	switch n := len(d.Candidates(name)); {
+	case n > 1 && (!listed || c.unbound), n == 1 && !listed:
+		return fmt.Errorf(format, name, &RebuiltError{name})
+	case listed || d.Joining:
+		return fmt.Errorf(format, name, ErrWait)
+	}
+	return nil
+}
+
+// A RebuiltError says that a cluster waits to be accepted under a datacenter's name.
+type RebuiltError struct{ Datacenter string }
+
+// Error names the command that accepts the cluster.
+func (e *RebuiltError) Error() string {
+	return fmt.Sprintf("a cluster that is not accepted uses this name; if the datacenter was rebuilt, run 'praetor operator datacenter accept %s'", e.Datacenter)
 }
 
 // A CircleError says that a request was to be forwarded for the second time.

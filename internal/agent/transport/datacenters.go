@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"praetor/internal/roster"
 	"praetor/internal/state"
 	"praetor/internal/wan"
+	"praetor/raft"
 	"praetor/swim"
 )
 
@@ -26,34 +28,76 @@ type Datacenters struct {
 	own     string
 	traffic traffic
 
-	directory *wan.Directory // guarded by sender.mu
+	// Self returns the identity of this server's cluster. Set it before the first use.
+	Self func() roster.Identity
+
+	// Guarded by sender.mu.
+	directory *wan.Directory
+	changed   chan struct{} // closed and replaced by Change
 }
 
 // NewDatacenters returns the datacenters as a server sees them that knows only its
 // own. id is the server's.
 func NewDatacenters(ctx context.Context, d Dialer, own, id string, hold time.Duration, log *slog.Logger) *Datacenters {
-	return &Datacenters{sender: newSender(ctx, d, log), hold: hold, own: own, directory: wan.New(own, id)}
+	return &Datacenters{
+		sender: newSender(ctx, d, log), hold: hold, own: own, Self: func() roster.Identity { return roster.Identity{} },
+		directory: wan.New(own, id), changed: make(chan struct{}),
+	}
+}
+
+// View calls f with the directory, which f must not keep. It returns a channel that is
+// closed by the next Change.
+func (d *Datacenters) View(f func(*wan.Directory)) (changed <-chan struct{}) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.directory.Self = d.Self()
+	f(d.directory)
+	return d.changed
+}
+
+// Change is like View, and wakes the requests that wait for the directory.
+func (d *Datacenters) Change(f func(*wan.Directory)) {
+	d.View(func(dir *wan.Directory) {
+		f(dir)
+		close(d.changed)
+		d.changed = make(chan struct{})
+	})
+}
+
+// Await waits until ready reports true, ctx ends or the timeout passes.
+func (d *Datacenters) Await(ctx context.Context, timeout time.Duration, ready func(*wan.Directory) bool) (ok bool) {
+	for end := time.Now().Add(timeout); ; {
+		changed := d.View(func(dir *wan.Directory) { ok = ready(dir) })
+		if ok {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-time.After(time.Until(end)):
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // Update takes the servers from the members of the WAN pool; see
 // [wan.Directory.Update].
 func (d *Datacenters) Update(members []swim.Member, rtt func(member string) time.Duration) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.directory.Update(members, rtt)
+	d.Change(func(dir *wan.Directory) { dir.Update(members, rtt) })
 }
 
 // Names returns all known datacenters, the own one first, the others by distance.
-func (d *Datacenters) Names() []string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.directory.Names()
+func (d *Datacenters) Names() (names []string) {
+	d.View(func(dir *wan.Directory) { names = dir.Names() })
+	return names
 }
 
 // Forward returns a handler that forwards users' requests to a datacenter. If none of
 // its servers is known, the error is a [wan.NoPathError].
-func (d *Datacenters) Forward(datacenter string) (http.Handler, error) {
-	if _, err := d.route(datacenter, ""); err != nil {
+func (d *Datacenters) Forward(datacenter string) (_ http.Handler, err error) {
+	d.View(func(dir *wan.Directory) { _, err = dir.Route(datacenter, "") })
+	if err != nil && !errors.Is(err, wan.ErrWait) {
 		return nil, err
 	}
 	return d.proxy(toDatacenter{d, datacenter}), nil
@@ -68,9 +112,11 @@ type toDatacenter struct {
 // RoundTrip implements http.RoundTripper.
 func (t toDatacenter) RoundTrip(req *http.Request) (*http.Response, error) { return t.Do(t.name, req) }
 
-// headerFrom is a header of forwarded requests. It names the datacenter that the
-// request comes from.
-const headerFrom = "X-Praetor-Datacenter"
+// These headers say where a forwarded request comes from.
+const (
+	headerFrom        = "X-Praetor-Datacenter"
+	headerFromCluster = "X-Praetor-From-Cluster" // in hexadecimal; older releases do not send it
+)
 
 // Do makes an HTTP request in another datacenter and returns the answer. Of the URL,
 // it uses only the path and the query. A server there answers the paths of the HTTP
@@ -80,7 +126,7 @@ const headerFrom = "X-Praetor-Datacenter"
 // If no server answers, the error says which were asked. Nothing is sent twice that
 // may have changed something.
 func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, error) {
-	pool, err := d.route(datacenter, req.Header.Get(headerFrom))
+	pool, id, err := d.route(req.Context(), datacenter, req.Header.Get(headerFrom))
 	if err != nil {
 		return nil, err
 	}
@@ -88,20 +134,21 @@ func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, 
 	if err != nil {
 		return nil, err
 	}
-	resp, err := d.send(pool, datacenter, req)
+	resp, err := d.send(pool, id, datacenter, req)
 	traffic.end(err, req.Context().Err() != nil)
 	return resp, err
 }
 
 // send forwards a request to the servers of a datacenter.
-func (d *Datacenters) send(pool *forward.Pool, datacenter string, req *http.Request) (*http.Response, error) {
+func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter string, req *http.Request) (*http.Response, error) {
 	req, err := bufferBody(req)
 	if err != nil {
 		return nil, err
 	}
 	req = req.Clone(req.Context())
 	req.Header.Set(headerFrom, d.own)
-	resp, err := d.forward(req, pool, new(roster.Identity), forward.Options{Hold: d.hold, Timeout: withinOf(req)})
+	req.Header.Set(headerFromCluster, strconv.FormatUint(uint64(d.Self().Cluster), 16))
+	resp, err := d.forward(req, pool, id, forward.Options{Hold: d.hold, Timeout: withinOf(req)})
 	failed, ok := err.(*forwardError)
 	if !ok {
 		return resp, err
@@ -116,27 +163,58 @@ func (d *Datacenters) send(pool *forward.Pool, datacenter string, req *http.Requ
 	if failed.Failure == forward.Unknown && !reads(req) {
 		tried = append(tried, "the change may have been made there")
 	}
+	rebuilt := errors.Is(failed, errOtherCluster)
+	d.View(func(dir *wan.Directory) { rebuilt = rebuilt || len(dir.Candidates(datacenter)) > 0 })
+	if rebuilt {
+		tried = append(tried, (&wan.RebuiltError{Datacenter: datacenter}).Error())
+	}
 	// Clients recognize this error by its first words.
 	return nil, fmt.Errorf("Remote DC has no server currently reachable: datacenter %q, tried %s", datacenter, strings.Join(tried, "; "))
 }
 
 // Reach asks one server for something small, to find out whether requests reach it.
-func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort) error {
+// It fails if the server does not have the given identity, unless that is zero.
+func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort, id roster.Identity) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, pathProbe, nil)
 	if err != nil {
 		return err
 	}
-	resp, err := d.attempt(ctx, req, roster.Identity{}, server, false)
+	resp, err := d.attempt(ctx, req, id, server, false)
 	if err != nil {
 		return dialCause(err)
 	}
 	return resp.Body.Close()
 }
 
-func (d *Datacenters) route(datacenter, from string) (*forward.Pool, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.directory.Route(datacenter, from)
+// bindingWait is how long a request waits for this server to learn which cluster has a
+// name.
+const bindingWait = 4 * time.Second
+
+// route returns the servers of a datacenter and the identity that they must have.
+func (d *Datacenters) route(ctx context.Context, datacenter, from string) (pool *forward.Pool, id *roster.Identity, err error) {
+	d.Await(ctx, bindingWait, func(dir *wan.Directory) bool {
+		if pool, err = dir.Route(datacenter, from); err == nil {
+			id = dir.Identity(datacenter)
+		}
+		return !errors.Is(err, wan.ErrWait)
+	})
+	return pool, id, err
+}
+
+// OnlyAccepted returns a handler that rejects the requests of a cluster whose
+// datacenter's name belongs to another one.
+func (d *Datacenters) OnlyAccepted(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var err error
+		if cluster, _ := strconv.ParseUint(r.Header.Get(headerFromCluster), 16, 64); cluster != 0 {
+			d.View(func(dir *wan.Directory) { err = dir.CheckCaller(r.Header.Get(headerFrom), raft.ClusterID(cluster)) })
+		}
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusInternalServerError)
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
 }
 
 // dialCause returns why a server was not reached, without its address.

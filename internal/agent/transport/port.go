@@ -16,24 +16,28 @@ import (
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
 	"praetor/internal/server"
+	"praetor/internal/wan"
 	"praetor/internal/wire"
 	"praetor/raft"
 )
 
-// The server port accepts three protocols. The first byte of a connection
+// The server port accepts four protocols. The first byte of a connection
 // selects one:
 //
 //	'P'  messages from another server: one frame with its ID, then one frame for
 //	     each message, in this direction only (wire.AppendFrame, server.AppendPeer)
 //	'F'  short requests that an agent forwards: frames (package mux)
 //	'H'  all other requests that an agent forwards: HTTP/2
+//	'B'  the bindings of datacenters: one frame with a wan.Message in JSON in each
+//	     direction
 //
 // After a 'T', TLS begins, and one of these bytes follows inside of it (package
 // trust). A connection that begins with any other byte is closed.
 const (
-	portPeer = trust.Raft
-	portMux  = 'F'
-	portHTTP = 'H'
+	portPeer     = trust.Raft
+	portMux      = 'F'
+	portHTTP     = 'H'
+	portBindings = trust.Bindings
 )
 
 // The limits of the server port.
@@ -50,6 +54,7 @@ type Port struct {
 	listener net.Listener
 	gate     Gate
 	receive  func(ctx context.Context, from raft.NodeID, b server.PeerBody) error
+	bindings func(wan.Message) wan.Message // nil without a WAN pool
 	requests *http.Server
 	log      *slog.Logger
 
@@ -162,7 +167,7 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 	r := bufio.NewReaderSize(c, 64<<10)
 	c.SetReadDeadline(time.Now().Add(helloTimeout))
 	kind := who.Protocol
-	if kind != portPeer {
+	if kind != portPeer && kind != portBindings {
 		var leave func()
 		leave, err = p.admit(c)
 		ended := untrack
@@ -172,6 +177,8 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 	case err != nil:
 	case kind == portPeer:
 		err = p.servePeer(ctx, c, r)
+	case kind == portBindings && p.bindings != nil:
+		err = p.serveBindings(c, r)
 	case kind == portMux:
 		c.SetReadDeadline(time.Time{})
 		err = mux.Serve(ctx, c, r, p.requests.Handler, p.log)

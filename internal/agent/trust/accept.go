@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -94,6 +96,10 @@ func (p *Policy) acceptTLS(s session) (Caller, error) {
 	chain := s.ConnectionState().PeerCertificates
 	if who.certificate = pki.Verify(chain, p.current.Load().rpc.pool, x509.ExtKeyUsageClientAuth, time.Now()); who.certificate == nil {
 		who.serverName = chain[0].VerifyHostname(p.serverName())
+		who.anyServer = who.serverName == nil || slices.ContainsFunc(chain[0].DNSNames, func(name string) bool {
+			labels := strings.Split(name, ".")
+			return len(labels) > 2 && strings.EqualFold(name, pki.ServerName(labels[1], p.cfg.DNS.Domain))
+		})
 	}
 	var answer proof
 	if k, ok := b.keyOf(byCaller, proof(hello[1:]), p.lan.Keys()); ok {

@@ -14,10 +14,14 @@ type Caller struct {
 	lanKey, wanKey bool  // it has proved a key of that pool
 	certificate    error // why it has no certificate from the CA
 	serverName     error // why its certificate is not that of a server of this datacenter
+	anyServer      bool  // its certificate is that of a server of some datacenter
 }
 
 // Raft is the protocol that only the servers of one datacenter may speak.
 const Raft = 'P'
+
+// Bindings is the protocol that only servers may speak, of any datacenter.
+const Bindings = 'B'
 
 // Rule says whom the server port admits. The zero value admits everybody.
 type Rule struct {
@@ -65,12 +69,14 @@ func (r Rule) Check(c Caller) error {
 		return nil
 	case !c.tls:
 		return errors.New("the caller speaks plain text, and the server has verify_incoming: the caller needs verify_outgoing and a certificate")
-	case r.orKey && c.lanKey && !raft:
+	case r.orKey && c.lanKey && !raft && c.Protocol != Bindings:
 		return nil
 	case c.certificate != nil:
 		return fmt.Errorf("the server has verify_incoming, so the caller needs a cert_file from the server's CA: %w", c.certificate)
 	case raft && r.serverName && c.serverName != nil:
 		return fmt.Errorf("only a server of this datacenter may speak Raft: %w", c.serverName)
+	case c.Protocol == Bindings && r.serverName && !c.anyServer:
+		return errors.New("only a server may exchange the bindings of datacenters")
 	}
 	return nil
 }

@@ -1,0 +1,65 @@
+package api
+
+import (
+	"context"
+	"strings"
+
+	"praetor/internal/acl"
+)
+
+// DatacenterBindings is implemented by a [Datacenters] that binds each datacenter's name
+// to one cluster.
+type DatacenterBindings interface {
+	// AwaitNames waits briefly until Names is complete. It returns an error if Names
+	// is likely to lack datacenters.
+	AwaitNames(ctx context.Context) error
+	// Bindings returns the names that are bound or claimed. It takes some seconds at most.
+	Bindings(ctx context.Context) ([]DatacenterBinding, error)
+	// Accept gives a name to a waiting cluster, in all datacenters. cluster selects one
+	// of several, and may otherwise be "".
+	Accept(ctx context.Context, name, cluster string) (AcceptResult, error)
+}
+
+// DatacenterCluster is a cluster that has or claims a datacenter's name.
+type DatacenterCluster struct {
+	Cluster string   // its ID in hexadecimal; "" if the name has no cluster yet
+	Epoch   string   // its latest recovery in hexadecimal; "0" if it had none
+	Servers []string // as the WAN pool calls them, such as "n4.dc2"
+}
+
+// DatacenterBinding is an entry of /v1/operator/datacenters.
+type DatacenterBinding struct {
+	Name string
+	DatacenterCluster
+	Candidates []DatacenterCluster // running clusters that wait to be accepted
+}
+
+// AcceptResult is the response of /v1/operator/datacenter/accept/.
+type AcceptResult struct {
+	DatacenterCluster
+	Unreached []string // the servers that did not get the change; they catch up later
+}
+
+func (a *API) operatorDatacenters(c *call) (any, error) {
+	b, ok := a.cfg.Datacenters.(DatacenterBindings)
+	if !ok {
+		return []DatacenterBinding{}, nil
+	}
+	return b.Bindings(c.r.Context())
+}
+
+func (a *API) acceptDatacenter(c *call) (any, error) {
+	if c.who != nil && !c.who.IsRecovery() {
+		if err := c.who.Require(acl.Operator.Write("")); err != nil {
+			return nil, err
+		}
+	}
+	b, ok := a.cfg.Datacenters.(DatacenterBindings)
+	switch {
+	case c.rest == "" || strings.Contains(c.rest, "/"):
+		return nil, Invalidf("The path must end in the name of a datacenter")
+	case !ok:
+		return nil, errNoPath
+	}
+	return b.Accept(c.r.Context(), c.rest, c.q.text("cluster"))
+}

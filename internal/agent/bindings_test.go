@@ -1,0 +1,286 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"praetor/internal/agent/config"
+	"praetor/internal/entropy"
+	"praetor/internal/network/memnet"
+)
+
+// sites is servers of several datacenters that keep their data across restarts.
+type sites struct {
+	*memCluster
+	dirs   map[int]string
+	args   map[int][]string
+	starts int
+	logs   sync.Map // of *syncLog, by agent
+}
+
+type syncLog struct {
+	mu sync.Mutex
+	strings.Builder
+}
+
+func (l *syncLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.Builder.Write(b)
+}
+
+// inSites runs f with server 1 as dc1 and server 2, named b, as dc2.
+func inSites(t *testing.T, name string, f func(s *sites), flags ...string) {
+	t.Run(name, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := &memCluster{t: t, net: memnet.New(1), hosts: map[int]*memnet.Host{}, agents: map[int]*Agent{}, flags: flags}
+			c.user = c.net.Boot(memAddr(100))
+			defer c.stop()
+			s := &sites{memCluster: c, dirs: map[int]string{}, args: map[int][]string{}}
+			s.build(1, "a", "dc1", "-bootstrap")
+			s.build(2, "b", "dc2", "-bootstrap", toDC1)
+			s.until(1, "PUT", "/v1/kv/a?dc=dc2", "real")
+			s.until(2, "PUT", "/v1/kv/a?dc=dc1", "real")
+			time.Sleep(5 * time.Second)
+			f(s)
+		})
+	})
+}
+
+const (
+	toDC1     = "-retry-join-wan=127.0.0.1"
+	acceptDC2 = "/v1/operator/datacenter/accept/dc2"
+)
+
+// build starts a server with an empty data directory.
+func (s *sites) build(n int, node, dc string, flags ...string) {
+	s.dirs[n], s.args[n] = s.t.TempDir(), append(flags, "-node="+node, "-datacenter="+dc)
+	s.boot(n)
+}
+
+func (s *sites) boot(n int) {
+	ip := memAddr(n).String()
+	args := append([]string{"-server", "-bind=" + ip, "-client=" + ip, "-data-dir=" + s.dirs[n]}, s.args[n]...)
+	cfg, _, err := config.Load(append(args, s.flags...), config.OS())
+	s.must(err)
+	log := new(syncLog)
+	s.logs.Store(n, log)
+	s.starts++
+	s.hosts[n] = s.net.Boot(memAddr(n))
+	s.agents[n], err = Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.NewTextHandler(log, nil)), Network: s.hosts[n], Rand: entropy.Seeded(fmt.Sprint(s.starts))})
+	s.must(err)
+}
+
+func (s *sites) kill(n int) {
+	s.hosts[n].Kill()
+	s.agents[n].Abort()
+	delete(s.agents, n)
+}
+
+// says checks that the status and body of a response contain a text.
+func (s *sites) says(n int, method, target, want string) {
+	s.t.Helper()
+	req, _ := http.NewRequest(method, "http://"+memAddr(n).String()+":8500"+target, nil)
+	resp, err := (&http.Transport{DialContext: s.user.DialContext, DisableKeepAlives: true}).RoundTrip(req)
+	s.must(err)
+	defer resp.Body.Close()
+	body, _ := io.ReadAll(resp.Body)
+	if got := fmt.Sprint(resp.StatusCode, " ", string(body)); !strings.Contains(got, want) {
+		s.t.Errorf("%s %s at %d: %s, want %s", method, target, n, got, want)
+	}
+}
+
+func (s *sites) logged(n int, want string) {
+	s.t.Helper()
+	v, _ := s.logs.Load(n)
+	log := v.(*syncLog)
+	log.mu.Lock()
+	defer log.mu.Unlock()
+	if !strings.Contains(log.String(), want) {
+		s.t.Errorf("the log of %d lacks %q:\n%s", n, want, log.String())
+	}
+}
+
+func TestACopyNeverGetsADatacentersRequests(t *testing.T) {
+	outages := map[string]func(s *sites){
+		"down":   func(s *sites) { s.kill(2) },
+		"reaped": func(s *sites) { s.kill(2); time.Sleep(8 * time.Minute) },
+		"left":   func(s *sites) { s.must(s.agents[2].wan.Leave(context.Background())); s.kill(2) },
+	}
+	copies := map[string]struct {
+		n    int
+		node string
+	}{"other name": {3, "c"}, "same name": {3, "b"}, "same name and address": {2, "b"}}
+	for outage, begin := range outages {
+		for kind, twin := range copies {
+			inSites(t, outage+"/"+kind, func(s *sites) {
+				dir, args := s.dirs[2], s.args[2]
+				begin(s)
+				s.build(twin.n, twin.node, "dc2", "-bootstrap", toDC1, "-retry-interval-wan=1s")
+				time.Sleep(10 * time.Second)
+				s.says(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+				s.kill(1)
+				s.boot(1)
+				s.build(4, "d", "dc1", "-retry-join=127.0.0.1")
+				s.build(5, "e", "dc3", "-bootstrap", toDC1)
+				time.Sleep(20 * time.Second)
+				for _, n := range []int{1, 4, 5} {
+					s.says(n, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+				}
+				s.says(twin.n, "PUT", "/v1/kv/a?dc=dc1", "500 ")
+				if twin.n == 2 {
+					s.kill(2)
+				}
+				s.dirs[2], s.args[2] = dir, args
+				s.boot(2)
+				for _, n := range []int{1, 4, 5} {
+					s.until(n, "GET", "/v1/kv/a?dc=dc2", "") // only the real cluster has the key
+				}
+			}, "-hcl", `reconnect_timeout_wan = "5m"`)
+		}
+	}
+}
+
+func TestBothSidesLogARefusedCluster(t *testing.T) {
+	inSites(t, "copy", func(s *sites) {
+		s.build(3, "c", "dc2", "-bootstrap", toDC1)
+		time.Sleep(5 * time.Second)
+		s.logged(1, "a cluster is refused in the WAN pool")
+		s.logged(3, "the other datacenters refuse this cluster")
+		s.says(3, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "operator datacenter accept dc2")
+		s.says(1, "PUT", acceptDC2, "still running: b.dc2")
+		s.says(1, "GET", "/v1/operator/datacenters", `"Servers":["c.dc2"]}]`)
+	})
+}
+
+func TestAThirdDatacenterThatMetTheCopyFirstIsCorrected(t *testing.T) {
+	inSites(t, "copy", func(s *sites) {
+		s.kill(2)
+		time.Sleep(2 * time.Minute)
+		s.build(3, "c", "dc2", "-bootstrap")
+		s.build(5, "e", "dc3", "-bootstrap", "-retry-join-wan=127.0.0.3")
+		s.until(5, "PUT", "/v1/kv/b?dc=dc2", "")
+		s.until(5, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "")
+		time.Sleep(5 * time.Second)
+		s.says(5, "PUT", "/v1/kv/b?dc=dc2", "500 ")
+		s.boot(2)
+		s.until(5, "GET", "/v1/kv/a?dc=dc2", "")
+		s.until(1, "GET", "/v1/kv/a?dc=dc2", "")
+	})
+}
+
+func TestARebuiltDatacenterWorksOnceItIsAccepted(t *testing.T) {
+	for name, n := range map[string]int{"same address": 2, "new address": 3} {
+		inSites(t, name, func(s *sites) {
+			s.build(5, "e", "dc3", "-bootstrap", toDC1)
+			s.build(6, "f", "dc4", "-bootstrap", toDC1)
+			s.until(6, "GET", "/v1/kv/a?dc=dc2", "")
+			time.Sleep(5 * time.Second)
+			oldDir, oldArgs := s.dirs[2], s.args[2]
+			s.kill(2)
+			s.kill(6)
+			s.says(5, "PUT", acceptDC2, "No cluster waits")
+			s.build(n, map[int]string{2: "b", 3: "c"}[n], "dc2", "-bootstrap", toDC1)
+			time.Sleep(5 * time.Second)
+			s.says(1, "PUT", "/v1/kv/new?dc=dc2", "praetor operator datacenter accept dc2")
+			s.says(5, "PUT", acceptDC2, `"Unreached":["f.dc4"]`)
+			s.says(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
+			s.says(n, "PUT", "/v1/kv/new?dc=dc3", "200 true")
+			s.says(1, "PUT", acceptDC2, "200 ")
+
+			s.dirs[7], s.args[7] = oldDir, oldArgs // the old cluster returns
+			s.boot(7)
+			s.boot(6)
+			time.Sleep(10 * time.Second)
+			for _, caller := range []int{1, 5, 6} {
+				s.says(caller, "GET", "/v1/kv/new?dc=dc2", "200 ")
+			}
+			s.says(7, "PUT", "/v1/kv/old?dc=dc1", "two clusters are called")
+			s.says(1, "GET", "/v1/agent/members?wan=1", fmt.Sprintf(`"id":%q`, s.agents[n].id))
+		}, "-encrypt=pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=")
+	}
+}
+
+func TestAcceptAsksWhichOfSeveralClusters(t *testing.T) {
+	inSites(t, "two", func(s *sites) {
+		s.kill(2)
+		s.build(3, "c", "dc2", "-bootstrap", toDC1)
+		s.build(4, "d", "dc2", "-bootstrap", toDC1)
+		time.Sleep(5 * time.Second)
+		s.says(1, "PUT", acceptDC2, "Select one with -cluster")
+		s.says(3, "PUT", acceptDC2, "cannot accept itself")
+		s.says(1, "PUT", acceptDC2+"?cluster="+hex(s.agents[4].others.Self().Cluster), `200 `)
+		s.says(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
+		s.says(4, "GET", "/v1/kv/new", "200 ")
+	})
+}
+
+func TestASecondaryAcceptsItsRebuiltPrimaryWithTheRecoveryToken(t *testing.T) {
+	inSites(t, "deny", func(s *sites) {
+		s.kill(1)
+		s.kill(2)
+		s.flags = []string{"-hcl", `primary_datacenter = "dc1"
+			acl { enabled = true, default_policy = "deny", down_policy = "deny", tokens { agent_recovery = "rescue" } }`}
+		s.boot(2)
+		s.build(1, "a", "dc1", "-bootstrap")
+		time.Sleep(5 * time.Second)
+		s.says(2, "PUT", "/v1/operator/datacenter/accept/dc1", "403 ")
+		s.says(2, "PUT", "/v1/operator/datacenter/accept/dc1?token=rescue", "200 ")
+		s.says(2, "PUT", "/v1/operator/datacenter/accept/dc1", "lacks permission")
+	})
+}
+
+func TestARestartedServerKnowsTheOtherDatacenters(t *testing.T) {
+	servfail := func(s *sites) {
+		s.t.Helper()
+		if err := s.do(1, "DNS", "consul.service.dc2.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
+			s.t.Errorf("DNS: %v, want SERVFAIL", err)
+		}
+	}
+	inSites(t, "with its file", func(s *sites) {
+		s.kill(1)
+		s.kill(2)
+		s.boot(1)
+		s.says(1, "GET", "/v1/catalog/datacenters", `["dc1","dc2"]`)
+		servfail(s)
+		s.says(1, "PUT", "/v1/agent/force-leave/b.dc2", "200 ")
+		s.says(1, "GET", "/v1/catalog/datacenters", `["dc1"]`)
+		s.kill(1)
+		s.boot(1)
+		s.says(1, "GET", "/v1/kv/a?dc=dc2", "No path to datacenter")
+	})
+	inSites(t, "after an upgrade", func(s *sites) {
+		s.must(s.do(1, "POST", "/v1/query", `{"Name": "q", "Service": {"Service": "db", "Failover": {"Datacenters": ["dc2"]}}}`))
+		s.kill(1)
+		s.kill(2)
+		s.must(os.Remove(filepath.Join(s.dirs[1], fileBindings)))
+		s.boot(1)
+		s.says(1, "GET", "/v1/catalog/datacenters", "500 ")
+		servfail(s)
+		if err := s.do(1, "DNS", "q.query.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
+			s.t.Errorf("a query that fails over: %v, want SERVFAIL", err)
+		}
+		s.boot(2)
+		s.until(1, "GET", "/v1/kv/a?dc=dc2", "")
+	})
+}
+
+func TestARenamedDatacenterNeedsNoAccept(t *testing.T) {
+	inSites(t, "dc5", func(s *sites) {
+		s.kill(2)
+		s.args[2] = []string{"-bootstrap", toDC1, "-node=b", "-datacenter=dc5"}
+		s.boot(2)
+		s.until(1, "GET", "/v1/kv/a?dc=dc5", "")
+		s.says(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+	})
+}

@@ -1,0 +1,75 @@
+package transport
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"praetor/internal/wan"
+	"praetor/internal/wire"
+)
+
+const maxBindings = 4 << 20 // bytes in a wan.Message
+
+// ErrNoBindings says that a server accepted the connection and closed it without a
+// response, as those of older releases do.
+var ErrNoBindings = errors.New("the server does not exchange bindings; it may run an older release")
+
+// Exchange sends this server's bindings to another server and returns that server's.
+// Each exchange has its own connection, so a response shows who has the address now.
+func (d Dialer) Exchange(ctx context.Context, server netip.AddrPort, m wan.Message) (wan.Message, error) {
+	c, err := d.forProtocol(portBindings)(ctx, server.String())
+	if err != nil {
+		return wan.Message{}, dialCause(err)
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	var frame []byte
+	if err = writeBindings(c, m); err == nil {
+		frame, err = wire.ReadFrame(c, nil, maxBindings)
+	}
+	switch {
+	case err == nil:
+		return decodeBindings(frame)
+	case ctx.Err() != nil:
+		return wan.Message{}, context.Cause(ctx)
+	}
+	return wan.Message{}, ErrNoBindings
+}
+
+// ServeBindings makes the port respond to [Dialer.Exchange] with f. Call it before Run.
+func (p *Port) ServeBindings(f func(wan.Message) wan.Message) { p.bindings = f }
+
+func (p *Port) serveBindings(c net.Conn, r io.Reader) error {
+	frame, err := wire.ReadFrame(r, nil, maxBindings)
+	if err != nil {
+		return err
+	}
+	m, err := decodeBindings(frame)
+	if err != nil {
+		return err
+	}
+	m = p.bindings(m)
+	c.SetWriteDeadline(time.Now().Add(helloTimeout))
+	return writeBindings(c, m)
+}
+
+func writeBindings(w io.Writer, m wan.Message) error {
+	b, err := json.Marshal(m)
+	if err == nil {
+		_, err = w.Write(wire.AppendFrame(nil, b))
+	}
+	return err
+}
+
+func decodeBindings(frame []byte) (m wan.Message, err error) {
+	if err := json.Unmarshal(frame, &m); err != nil {
+		return wan.Message{}, fmt.Errorf("decode bindings: %w", err)
+	}
+	return m, nil
+}

@@ -1,0 +1,51 @@
+package faulttest
+
+import (
+	"strings"
+	"time"
+)
+
+// expectNoWrites checks that no server of the first datacenter gets a write acknowledged
+// for dc, whose accepted cluster is down.
+func (in *incident) expectNoWrites(dc *datacenter) {
+	callers := running(in.dcs[0].servers)
+	in.concurrently(len(callers), func(u *user, i int) {
+		u = u.at(callers[i]).change(func(v *user) { v.dc = dc })
+		if r := u.send("PUT", "kv/misdirected", ""); r.status == 200 {
+			u.failf("%v; the cluster of %s is down, so another one has acknowledged this write", r, dc.name)
+		}
+	})
+}
+
+// rebuildDatacenter replaces the second datacenter with a new cluster on the same machines,
+// restores its backup, and accepts it.
+func rebuildDatacenter(in *incident) {
+	in.user = in.in(in.dcs[1])
+	operator, accept := in.at(in.anyOf(in.dcs[0].nodes)), "operator/datacenter/accept/"+in.dc.name
+	operator.do("PUT", accept, nil).code(400) // the old cluster is running
+	in.rewind(func() {
+		in.sleep(time.Second) // for writes in flight
+		backup := in.get("snapshot").ok().body
+		in.powerOff(in.dc.nodes...)
+		in.note("  wipe %v", in.dc.nodes)
+		for _, n := range in.dc.nodes {
+			n.wipe()
+		}
+		for _, n := range in.dc.servers {
+			n.start()
+		}
+		in.sleep(10 * time.Second)
+		in.expectNoWrites(in.dc)
+		if r := operator.change(func(v *user) { v.dc = in.dc }).send("GET", "kv/ready", nil); !strings.Contains(r.body, "operator datacenter accept") {
+			in.failf("%v; want an error that names the command", r)
+		}
+		in.note("  accept at %s", operator.via)
+		in.insist(func() { operator.do("PUT", accept, nil).ok().has("Unreached.#", 0) })
+		for _, n := range in.dcs[0].servers {
+			u := in.at(n).change(func(v *user) { v.dc = in.dc }).checks(recovers)
+			u.within(15*time.Second, func() { u.put("kv/ready", "") })
+		}
+		in.insist(func() { in.at(in.dc.servers[0]).put("snapshot", backup) })
+		in.sleep(2 * time.Second) // for the tokens to be copied again
+	})
+}

@@ -1,0 +1,180 @@
+package wan
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"praetor/internal/roster"
+	"praetor/raft"
+	"praetor/swim"
+)
+
+// A Binding assigns a datacenter's name to one cluster. It outlives the cluster's
+// servers: only [Directory.Accept] gives the name to another cluster.
+type Binding struct {
+	Name string
+	roster.Identity
+	Version uint64 // how often an operator has accepted a cluster under this name
+	Since   int64  // when another datacenter first saw the cluster, in Unix milliseconds
+
+	Servers  []Server // the last known ones; none if the datacenter was removed
+	Revision uint64   // counts the changes of Servers
+}
+
+// Server is a server in the WAN pool.
+type Server struct {
+	Name   string // NODE.DATACENTER
+	Gossip netip.AddrPort
+	Addr   netip.AddrPort // of its server port
+}
+
+func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, roster.AgentOf(m).Addr} }
+
+// beats reports whether b takes precedence over another binding of the same name.
+func (b Binding) beats(other Binding) bool {
+	return other.Cluster == 0 || cmp.Or(cmp.Compare(other.Version, b.Version), cmp.Compare(b.Since, other.Since), cmp.Compare(b.Cluster, other.Cluster)) < 0
+}
+
+// Bindings returns all bindings, sorted by name.
+func (d *Directory) Bindings() (all []Binding) {
+	for _, c := range d.sorted() {
+		if c.Cluster != 0 {
+			all = append(all, c.Binding)
+		}
+	}
+	return all
+}
+
+// Load adds the bindings that the driver has stored.
+func (d *Directory) Load(stored []Binding) {
+	d.merge(stored)
+	d.Stored(d.Bindings())
+}
+
+// Stored reports that bindings are on disk. A new binding is not used before that,
+// or a crash could free a name whose cluster has already acknowledged a write.
+func (d *Directory) Stored(bindings []Binding) {
+	for _, b := range bindings {
+		d.named(b.Name).stored = b.Cluster
+	}
+}
+
+func (d *Directory) merge(bindings []Binding) {
+	for _, b := range bindings {
+		if b.Cluster == 0 || b.Name == "" {
+			continue
+		}
+		switch c := d.named(b.Name); {
+		case b.Cluster == c.Cluster && b.Version == c.Version:
+			c.Since, c.Epoch = min(c.Since, b.Since), max(c.Epoch, b.Epoch)
+			if !c.inGossip && b.Revision > c.Revision {
+				c.Servers = b.Servers
+			}
+			c.Revision = max(c.Revision, b.Revision)
+		case b.beats(c.Binding):
+			c.rebind(b)
+		}
+	}
+	d.refresh()
+}
+
+func (c *datacenter) rebind(b Binding) { c.Binding, c.inGossip, c.absentSince = b, false, 0 }
+
+func (c *datacenter) setServers(servers []Server) {
+	if !slices.Equal(servers, c.Servers) {
+		c.Servers = servers
+		c.Revision++
+	}
+}
+
+// Unbound returns the names in the WAN pool that wait for [Directory.Bind].
+func (d *Directory) Unbound() (names []string) {
+	for _, c := range d.sorted() {
+		if c.unbound {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// Bind gives a free name to the cluster that has it in the WAN pool. The driver must
+// have asked the other servers for their bindings first. If several clusters claim the
+// name, it stays free until an operator accepts one.
+func (d *Directory) Bind(name string, unixMilli int64) {
+	c := d.named(name)
+	var found roster.Identity
+	for _, m := range d.members {
+		if a := roster.AgentOf(m); c.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone() && (found.Cluster == 0 || m.State.Live()) {
+			found = a.Identity
+		}
+	}
+	rival := func(k Candidate) bool { return k.Cluster != found.Cluster }
+	if c.Cluster == 0 && found.Cluster != 0 && !slices.ContainsFunc(d.Candidates(name), rival) {
+		c.rebind(Binding{Name: c.Name, Identity: roster.Identity{Cluster: found.Cluster}, Since: unixMilli})
+		d.refresh()
+	}
+}
+
+// Accept gives a name to a candidate, in place of the cluster that has it.
+func (d *Directory) Accept(name string, k Candidate, unixMilli int64) {
+	c := d.named(name)
+	c.rebind(Binding{Name: c.Name, Identity: k.Identity, Version: c.Version + 1, Since: unixMilli, Servers: k.Servers})
+	d.refresh()
+}
+
+// Identity returns the identity that a request for a datacenter must carry. It is zero
+// for servers that do not state their cluster. The value changes with the binding.
+func (d *Directory) Identity(name string) *roster.Identity { return &d.named(name).Identity }
+
+// Absent returns the stored servers of the datacenters that gossip does not know, as
+// after a restart. They have the form of failed members.
+func (d *Directory) Absent() (members []swim.Member) {
+	for _, c := range d.sorted() {
+		if !c.inGossip {
+			for _, s := range c.Servers {
+				members = append(members, Peer{c.Name, c.Identity, s}.member())
+			}
+		}
+	}
+	return members
+}
+
+// Forget removes an absent server. It reports whether there was one with that name.
+func (d *Directory) Forget(server string) (found bool) {
+	for _, c := range d.sorted() {
+		if i := slices.IndexFunc(c.Servers, func(s Server) bool { return strings.EqualFold(s.Name, server) }); i >= 0 && !c.inGossip {
+			c.setServers(slices.Delete(slices.Clone(c.Servers), i, i+1))
+			found = true
+		}
+	}
+	d.refresh()
+	return found
+}
+
+// Expire forgets the servers that have been absent for the given time, as gossip does
+// with failed members. now must be positive.
+func (d *Directory) Expire(now, after time.Duration) {
+	for _, c := range d.sorted() {
+		switch {
+		case c.inGossip || len(c.Servers) == 0:
+			c.absentSince = 0
+		case c.absentSince == 0:
+			c.absentSince = now
+		case now-c.absentSince >= after:
+			c.setServers(nil)
+		}
+	}
+	d.refresh()
+}
+
+// CheckCaller returns an error if a request comes from a cluster other than the one
+// that has its datacenter's name. cluster is 0 if the caller does not state it.
+func (d *Directory) CheckCaller(datacenter string, cluster raft.ClusterID) error {
+	if c := d.datacenters[strings.ToLower(datacenter)]; c != nil && c.Cluster != 0 && cluster != 0 && cluster != c.Cluster {
+		return &TakenError{c.Name, d.own, c.Cluster, cluster}
+	}
+	return nil
+}

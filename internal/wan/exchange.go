@@ -1,0 +1,213 @@
+package wan
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"praetor/internal/roster"
+	"praetor/swim"
+)
+
+// A Message is what two servers send each other to exchange their bindings.
+type Message struct {
+	Datacenter string
+	roster.Identity
+	Servers    []Server // the live servers of the sender's cluster
+	Joining    bool     // see Directory.Joining
+	Bindings   []Binding
+	Candidates []Peer
+}
+
+// A Peer is a server of another datacenter, whether it is accepted or not.
+type Peer struct {
+	Datacenter string
+	roster.Identity
+	Server
+}
+
+func peerOf(m swim.Member) Peer {
+	a := roster.AgentOf(m)
+	return Peer{a.Datacenter, a.Identity, serverOf(m)}
+}
+
+// member returns the peer as a failed member.
+func (p Peer) member() swim.Member {
+	tags := roster.ServerTags(p.Datacenter, "", int(p.Addr.Port()))
+	p.SetTags(tags)
+	return swim.Member{Name: p.Name, Addr: p.Gossip, Tags: tags, State: swim.Dead}
+}
+
+// A sighting is a server that may be of a cluster which waits to be accepted.
+type sighting struct {
+	Peer
+	responded bool // to the latest exchange
+}
+
+// maxSightings bounds what strangers can make a server remember.
+const maxSightings = 256
+
+// A Candidate is a running cluster that claims a name and does not have it.
+type Candidate struct {
+	roster.Identity
+	Servers []Server
+}
+
+// accepts reports whether a name is bound to that identity.
+func (d *Directory) accepts(name string, id roster.Identity) bool {
+	c := d.datacenters[strings.ToLower(name)]
+	return c != nil && c.Cluster != 0 && c.Accepts(id)
+}
+
+// sight adds a server to the next round of exchanges, unless it is accepted.
+func (d *Directory) sight(p Peer, responded bool) {
+	i := slices.IndexFunc(d.sightings, func(s sighting) bool { return s.Addr == p.Addr })
+	switch {
+	case p.Cluster == 0 || !p.Addr.IsValid() || d.isOwn(p.Datacenter) || d.accepts(p.Datacenter, p.Identity):
+	case i < 0 && len(d.sightings) < maxSightings:
+		d.sightings = append(d.sightings, sighting{p, responded})
+		d.news = d.news || !responded
+	case i >= 0 && responded:
+		d.sightings[i] = sighting{p, true}
+	}
+}
+
+// Sighted reports whether a new server has claimed a name since the last call.
+func (d *Directory) Sighted() (news bool) {
+	news, d.news = d.news, false
+	return news
+}
+
+// Candidates returns the clusters that wait to be accepted under a name. A history
+// of the bound cluster that has missed a recovery is one too.
+func (d *Directory) Candidates(name string) (all []Candidate) {
+	for _, s := range d.sightings {
+		if !s.responded || !strings.EqualFold(s.Datacenter, name) {
+			continue
+		}
+		i := slices.IndexFunc(all, func(k Candidate) bool { return k.Cluster == s.Cluster })
+		if i < 0 {
+			i, all = len(all), append(all, Candidate{Identity: s.Identity})
+		}
+		all[i].Epoch, all[i].Servers = max(all[i].Epoch, s.Epoch), append(all[i].Servers, s.Server)
+		slices.SortFunc(all[i].Servers, func(a, b Server) int { return cmp.Compare(a.Name, b.Name) })
+	}
+	slices.SortFunc(all, func(a, b Candidate) int { return cmp.Compare(a.Cluster, b.Cluster) })
+	return all
+}
+
+// Outsiders returns the known servers that are not in the WAN pool, as failed members.
+func (d *Directory) Outsiders() []swim.Member {
+	members := d.Absent()
+	for _, s := range d.sightings {
+		members = append(members, s.member())
+	}
+	return members
+}
+
+// Peers returns the servers of other datacenters with which to exchange bindings.
+// Those that gossip believes to have failed are included only on request.
+func (d *Directory) Peers(failed bool) (peers []Peer) {
+	members := slices.DeleteFunc(slices.Clone(d.members), func(m swim.Member) bool { return m.State.Gone() || !failed && !m.State.Live() })
+	for _, m := range append(members, d.Outsiders()...) {
+		p := peerOf(m)
+		if p.Addr.IsValid() && !d.isOwn(p.Datacenter) && !slices.ContainsFunc(peers, func(q Peer) bool { return q.Addr == p.Addr }) {
+			peers = append(peers, p)
+		}
+	}
+	return peers
+}
+
+// Message returns what this server tells another.
+func (d *Directory) Message() Message {
+	m := Message{Datacenter: d.own, Identity: d.Self, Joining: d.Joining, Bindings: d.Bindings()}
+	for _, member := range d.members {
+		if p := peerOf(member); d.isOwn(p.Datacenter) && p.Cluster == d.Self.Cluster && member.State.Live() {
+			m.Servers = append(m.Servers, p.Server)
+		}
+	}
+	for _, s := range d.sightings {
+		if s.responded {
+			m.Candidates = append(m.Candidates, s.Peer)
+		}
+	}
+	return m
+}
+
+// Responded records that the server at p's address has responded with p's identity.
+func (d *Directory) Responded(p Peer) {
+	d.Silent(p.Addr)
+	d.sight(p, true)
+}
+
+// Silent records that no server has responded at an address.
+func (d *Directory) Silent(addr netip.AddrPort) {
+	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return s.Addr == addr })
+}
+
+// Receive merges another server's bindings into this server's, if each of the two
+// accepts the other's cluster. It reports whether it did.
+func (d *Directory) Receive(m Message) bool {
+	own := d.isOwn(m.Datacenter)
+	if d.out || d.Self.Cluster == 0 || m.Cluster == 0 || m.Datacenter == "" || own && m.Cluster != d.Self.Cluster {
+		return false
+	}
+	if !own && d.CheckCaller(m.Datacenter, m.Cluster) != nil {
+		for _, s := range m.Servers {
+			d.sight(Peer{m.Datacenter, m.Identity, s}, false)
+		}
+		return false
+	}
+	if i := slices.IndexFunc(m.Bindings, func(b Binding) bool { return d.isOwn(b.Name) }); i >= 0 {
+		switch b := m.Bindings[i]; {
+		case b.Cluster == d.Self.Cluster && !own:
+			d.refused = nil
+		case b.Cluster != d.Self.Cluster:
+			if b.beats(d.named(d.own).Binding) {
+				d.refused = &TakenError{d.own, m.Datacenter, b.Cluster, d.Self.Cluster}
+			}
+			return false
+		}
+	}
+	d.merge(m.Bindings)
+	if c := d.datacenters[strings.ToLower(m.Datacenter)]; !own && c != nil && c.Cluster == m.Cluster {
+		c.Epoch = max(c.Epoch, m.Epoch) // a recovery is followed without an operator
+		if !c.inGossip && len(m.Servers) > 0 {
+			c.setServers(m.Servers)
+		}
+	}
+	for _, p := range m.Candidates {
+		d.sight(p, false)
+	}
+	d.refresh()
+	return true
+}
+
+// Refused returns why the other datacenters refuse this cluster, or nil.
+func (d *Directory) Refused() error {
+	if d.refused == nil {
+		return nil
+	}
+	return d.refused
+}
+
+// Listing is a name, and the clusters that claim it.
+type Listing struct {
+	Binding
+	Candidates []Candidate
+}
+
+// List returns every name that is bound or claimed, in alphabetical order.
+func (d *Directory) List() (all []Listing) {
+	for _, c := range d.sorted() {
+		l := Listing{c.Binding, d.Candidates(c.Name)}
+		if d.isOwn(c.Name) {
+			l.Identity, l.Servers = d.Self, d.Message().Servers
+		}
+		if l.Cluster != 0 || c.listed() || len(l.Candidates) > 0 {
+			all = append(all, l)
+		}
+	}
+	return all
+}
