@@ -34,7 +34,7 @@ const (
 // parameter that is not in this table is ignored, as in Consul, unless it looks
 // like a misspelling.
 var parameters = map[string]form{
-	"acquire": text, "address": text, "cas": number, "changes": flag, "connect": flag, "enable": boolean, "filter": text, "flags": number,
+	"acquire": text, "address": text, "cas": number, "changes": flag, "cluster": text, "connect": flag, "enable": boolean, "filter": text, "flags": number,
 	"format": text, "global": flag, "hash": text, "id": text, "keys": flag, "limit": number, "local-only": flag,
 	"logjson": flag, "loglevel": text,
 	"merge-central-config": flag, "name": text, "near": text, "node": text,

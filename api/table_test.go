@@ -172,7 +172,8 @@ func refused(t *testing.T, a *api.API, path string) string {
 
 // exempt are the rows that cannot be, and why.
 var exempt = map[string]string{
-	"good GET /v1/agent/metrics/stream": "it does not end: see TestMetricsAreStreamedUntilTheClientGoes",
+	"good PUT /v1/operator/datacenter/accept/": "it needs several datacenters; package agent tests it",
+	"good GET /v1/agent/metrics/stream":        "it does not end: see TestMetricsAreStreamedUntilTheClientGoes",
 }
 
 // absent returns the rows that are missing, in order.

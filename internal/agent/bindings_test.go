@@ -180,7 +180,7 @@ func TestAThirdDatacenterThatMetTheCopyFirstIsCorrected(t *testing.T) {
 }
 
 func TestARebuiltDatacenterWorksOnceItIsAccepted(t *testing.T) {
-	for name, n := range map[string]int{"same address": 2, "new address": 3} {
+	for name, n := range map[string]int{"same address": 2, "new name": 3, "new address": 4} {
 		inSites(t, name, func(s *sites) {
 			s.build(5, "e", "dc3", "-bootstrap", toDC1)
 			s.build(6, "f", "dc4", "-bootstrap", toDC1)
@@ -190,7 +190,7 @@ func TestARebuiltDatacenterWorksOnceItIsAccepted(t *testing.T) {
 			s.kill(2)
 			s.kill(6)
 			s.says(5, "PUT", acceptDC2, "No cluster waits")
-			s.build(n, map[int]string{2: "b", 3: "c"}[n], "dc2", "-bootstrap", toDC1)
+			s.build(n, map[int]string{2: "b", 3: "c", 4: "b"}[n], "dc2", "-bootstrap", toDC1)
 			time.Sleep(5 * time.Second)
 			s.says(1, "PUT", "/v1/kv/new?dc=dc2", "praetor operator datacenter accept dc2")
 			s.says(5, "PUT", acceptDC2, `"Unreached":["f.dc4"]`)
@@ -206,6 +206,8 @@ func TestARebuiltDatacenterWorksOnceItIsAccepted(t *testing.T) {
 				s.says(caller, "GET", "/v1/kv/new?dc=dc2", "200 ")
 			}
 			s.says(7, "PUT", "/v1/kv/old?dc=dc1", "two clusters are called")
+			s.kill(7)
+			time.Sleep(3 * time.Minute) // until gossip frees the old server's name
 			s.says(1, "GET", "/v1/agent/members?wan=1", fmt.Sprintf(`"id":%q`, s.agents[n].id))
 		}, "-encrypt=pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=")
 	}

@@ -78,7 +78,10 @@ func (a *Agent) buildWAN(c loop.Clock, port *gossip.Port) error {
 	if a.others.binder, err = a.newBinder(isOut(turn)); err != nil {
 		return err
 	}
-	events := gossip.Events{Changed: func(ms []swim.Member) { a.others.changed(ms); a.others.binder.look(); f.look() }}
+	events := gossip.Events{
+		Changed:  func(ms []swim.Member) { a.others.changed(ms); a.others.binder.look(); f.look() },
+		Conflict: a.others.binder.conflict,
+	}
 	a.wan = gossip.NewPool(c, core, port, j, events, a.log.With("pool", "wan"))
 	a.others.pool, a.federation = a.wan, f
 	return nil

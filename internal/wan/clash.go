@@ -42,7 +42,7 @@ func (d *Directory) Refuse(newcomers, members []swim.Member) (err error) {
 		if why == nil {
 			continue
 		}
-		d.sight(peerOf(n), false)
+		d.news = d.sight(peerOf(n), false) || d.news
 		if err == nil && holder != nil {
 			err = fmt.Errorf("%s at %v is refused while %s at %v is a member: %w", n.Name, n.Addr, holder.Name, holder.Addr, why)
 		} else if i == 0 {

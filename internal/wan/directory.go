@@ -110,7 +110,7 @@ func (d *Directory) rank(server string) uint32 { return crc32.ChecksumIEEE([]byt
 // SetOut says whether the own datacenter has left the WAN pool. While it is out, the
 // other datacenters have no servers, but their names stay bound.
 func (d *Directory) SetOut(out bool) {
-	d.out = out
+	d.out, d.Joining = out, d.Joining && !out
 	d.refresh()
 }
 

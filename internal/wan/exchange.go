@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"praetor/internal/roster"
+	"praetor/raft"
 	"praetor/swim"
 )
 
@@ -45,6 +46,9 @@ type sighting struct {
 	responded bool // to the latest exchange
 }
 
+// unstated stands for the cluster of a sighted server that has not told its own.
+const unstated = ^raft.ClusterID(0)
+
 // maxSightings bounds what strangers can make a server remember.
 const maxSightings = 256
 
@@ -60,23 +64,37 @@ func (d *Directory) accepts(name string, id roster.Identity) bool {
 	return c != nil && c.Cluster != 0 && c.Accepts(id)
 }
 
-// sight adds a server to the next round of exchanges, unless it is accepted.
-func (d *Directory) sight(p Peer, responded bool) {
-	i := slices.IndexFunc(d.sightings, func(s sighting) bool { return s.Addr == p.Addr })
-	switch {
-	case p.Cluster == 0 || !p.Addr.IsValid() || d.isOwn(p.Datacenter) || d.accepts(p.Datacenter, p.Identity):
-	case i < 0 && len(d.sightings) < maxSightings:
-		d.sightings = append(d.sightings, sighting{p, responded})
-		d.news = d.news || !responded
-	case i >= 0 && responded:
-		d.sightings[i] = sighting{p, true}
+// sight adds a server to the next round of exchanges, unless it is accepted. It reports
+// whether the server is new.
+func (d *Directory) sight(p Peer, responded bool) bool {
+	if p.Cluster == 0 || !p.Addr.IsValid() || d.isOwn(p.Datacenter) || d.accepts(p.Datacenter, p.Identity) ||
+		len(d.sightings) == maxSightings || slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.Addr == p.Addr }) {
+		return false
 	}
+	d.sightings = append(d.sightings, sighting{p, responded})
+	return true
 }
 
-// Sighted reports whether a new server has claimed a name since the last call.
+// Conflict reports that gossip has rejected a node because a member has its name. The
+// node may be that member's successor in a rebuilt cluster. Gossip has not seen its
+// tags, so the next round asks it, at the member's port.
+func (d *Directory) Conflict(newcomer netip.AddrPort, holder swim.Member) {
+	p := peerOf(holder)
+	p.Identity = roster.Identity{Cluster: unstated}
+	p.Gossip, p.Addr = newcomer, netip.AddrPortFrom(newcomer.Addr(), p.Addr.Port())
+	d.news = d.sight(p, false) || d.news
+}
+
+// Sighted reports whether there is a new candidate to check or to announce since the
+// last call. Hearsay does not count, or two servers could trigger each other forever.
 func (d *Directory) Sighted() (news bool) {
 	news, d.news = d.news, false
 	return news
+}
+
+// Claimed reports whether a cluster that is not accepted seems to use a name.
+func (d *Directory) Claimed(name string) bool {
+	return slices.ContainsFunc(d.sightings, func(s sighting) bool { return strings.EqualFold(s.Datacenter, name) })
 }
 
 // Candidates returns the clusters that wait to be accepted under a name. A history
@@ -137,8 +155,9 @@ func (d *Directory) Message() Message {
 
 // Responded records that the server at p's address has responded with p's identity.
 func (d *Directory) Responded(p Peer) {
+	known := slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.responded && s.Addr == p.Addr })
 	d.Silent(p.Addr)
-	d.sight(p, true)
+	d.news = p.Cluster != unstated && d.sight(p, true) && !known || d.news
 }
 
 // Silent records that no server has responded at an address.

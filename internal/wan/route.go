@@ -38,8 +38,8 @@ func (d *Directory) undecided(c *datacenter, name string) error {
 	}
 	// Clients recognize these errors by their first words.
 	const format = "Remote DC has no server currently reachable: datacenter %q: %w"
-	switch n := len(d.Candidates(name)); {
-	case n > 1 && (!listed || c.unbound), n == 1 && !listed:
+	switch {
+	case len(d.Candidates(name)) > 1 && listed && c.unbound, !listed && c != nil && c.Cluster != 0 && d.Claimed(name):
 		return fmt.Errorf(format, name, &RebuiltError{name})
 	case listed || d.Joining:
 		return fmt.Errorf(format, name, ErrWait)

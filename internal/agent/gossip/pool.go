@@ -56,9 +56,10 @@ type Pool struct {
 
 // Events are functions that are called on the pool's loop. Each may be nil.
 type Events struct {
-	Changed  func([]swim.Member)  // the members have changed; the list includes pruned ones
-	Returned func()               // the others had believed that this agent was gone
-	Heard    func(swim.UserEvent) // a user event has arrived
+	Changed  func([]swim.Member)                // the members have changed; the list includes pruned ones
+	Returned func()                             // the others had believed that this agent was gone
+	Heard    func(swim.UserEvent)               // a user event has arrived
+	Conflict func(newcomer, holder swim.Member) // a node was kept out because its name is taken
 }
 
 // Join says how an agent finds the other members.
@@ -208,6 +209,9 @@ func (p *Pool) logEvents(events []swim.Event) {
 		case swim.Conflict:
 			p.log.Error("gossip: two live nodes have one name; the newcomer is kept out until one of them gets another -node",
 				"name", m.Name, "newcomer", m.Addr, "newcomer_id", m.ID, "holder", ev.Other.Addr, "holder_id", ev.Other.ID)
+			if p.on.Conflict != nil {
+				p.on.Conflict(m, ev.Other)
+			}
 		}
 	}
 	if len(events) > 0 {

@@ -164,7 +164,7 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 		tried = append(tried, "the change may have been made there")
 	}
 	rebuilt := errors.Is(failed, errOtherCluster)
-	d.View(func(dir *wan.Directory) { rebuilt = rebuilt || len(dir.Candidates(datacenter)) > 0 })
+	d.View(func(dir *wan.Directory) { rebuilt = rebuilt || dir.Claimed(datacenter) })
 	if rebuilt {
 		tried = append(tried, (&wan.RebuiltError{Datacenter: datacenter}).Error())
 	}
