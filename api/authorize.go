@@ -23,7 +23,7 @@ func (a *API) authorize(c *call, route *route, n *need, cached bool) error {
 	}
 	c.need, c.local = n, route.local
 	mayLag := reads(c.r.Method) || route.path == txnPath // a transaction that writes asks again
-	if !route.local && !route.leaderless && !cached && !(mayLag && a.effectiveMode(c) == state.Stale) {
+	if !route.local && !route.leaderless && !cached && !(mayLag && a.servedStale(c)) {
 		return a.judgeNewest(c)
 	}
 	return a.judge(c, nil)

@@ -96,10 +96,10 @@ func (a *API) autopilotRoutes() []route {
 }
 
 func (a *API) autopilotGet(c *call) (any, error) {
-	if err := a.cfg.Store.Barrier(c.r.Context(), c.q.mode); err != nil {
+	v, err := a.view(c)
+	if err != nil {
 		return nil, err
 	}
-	v := a.cfg.Store.View()
 	shape := autopilotShape(v.AutopilotConfig())
 	shape.CreateIndex, shape.ModifyIndex = v.Autopilot.CreateIndex, v.Autopilot.ModifyIndex
 	return shape, nil

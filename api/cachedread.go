@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"praetor/internal/state"
 )
 
 // isCached reports whether a request is to be answered from the cache. This is
@@ -27,6 +29,11 @@ func (a *API) readCached(c *call) (any, error) {
 	directives, err := cacheControl(c.r.Header.Get("Cache-Control"))
 	if err != nil {
 		return nil, err
+	}
+	if a.cfg.Store != nil { // a server's cache is no better than its state
+		if err := a.cfg.Store.Barrier(c.r.Context(), state.Stale); err != nil {
+			return nil, err
+		}
 	}
 	key, r := c.cacheKey()
 	e := a.cache.get(key)

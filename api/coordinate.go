@@ -37,11 +37,14 @@ func coordinateShape(c *catalog.Coordinate) Coordinate {
 }
 
 // coordinateDatacenters answers the coordinates of the servers by datacenter.
-func (a *API) coordinateDatacenters(*call) (any, error) {
+func (a *API) coordinateDatacenters(c *call) (any, error) {
 	if a.cfg.Datacenters != nil {
 		if all := a.cfg.Datacenters.Coordinates(); all != nil {
 			return all, nil
 		}
+	}
+	if err := a.cfg.Store.Barrier(c.r.Context(), state.Stale); err != nil {
+		return nil, err
 	}
 	cat := a.cfg.Store.View().Catalog
 	servers, _ := cat.Instances(catalog.ServersService, nil)

@@ -48,11 +48,13 @@ func (a *API) operatorRoutes() []route {
 	}
 }
 
-// raftConfiguration answers the list of servers. With ?stale it needs no
-// leader.
+// raftConfiguration answers the list of servers. It comes from the log, not from the
+// state, so with ?stale even a server that has not caught up can tell.
 func (a *API) raftConfiguration(c *call) (any, error) {
-	if err := a.cfg.Store.Barrier(c.r.Context(), c.q.mode); err != nil {
-		return nil, err
+	if c.q.mode != state.Stale {
+		if _, err := a.view(c); err != nil {
+			return nil, err
+		}
 	}
 	servers, index := a.cfg.Store.RaftServers()
 	last := map[string]uint64{}
@@ -120,12 +122,11 @@ func (a *API) usageRoutes() []route {
 // datacenters. The request does not block, because nearly
 // every write changes one of the counts.
 func (a *API) operatorUsage(c *call) (any, error) {
-	mode := a.effectiveMode(c)
-	if err := a.cfg.Store.Barrier(c.r.Context(), mode); err != nil {
+	v, err := a.view(c)
+	if err != nil {
 		return nil, err
 	}
-	v := a.cfg.Store.View()
-	a.setReadHeaders(c, mode, v.Shown())
+	a.setReadHeaders(c, v.Shown())
 	all := Usage{map[string]ServiceUsage{a.cfg.Datacenter: usageShape(v.Catalog.Usage())}}
 	if c.q.flag("global") && a.cfg.Datacenters != nil {
 		for _, dc := range a.cfg.Datacenters.Names() {

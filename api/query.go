@@ -191,20 +191,19 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 // request. It also returns the view that the query was found in, and sets the
 // headers of a read.
 func (a *API) resolve(c *call, name string) (*catalog.Query, *state.View, error) {
-	mode := a.effectiveMode(c)
-	if err := a.cfg.Store.Barrier(c.r.Context(), mode); err != nil {
+	v, err := a.view(c)
+	if err != nil {
 		return nil, nil, err
 	}
-	v := a.cfg.Store.View()
 	q, index, err := v.Catalog.Resolve(name, nil)
 	switch {
 	case errors.Is(err, catalog.ErrNoQuery):
-		a.setReadHeaders(c, mode, index) // some clients need them on a 404 too
+		a.setReadHeaders(c, index) // some clients need them on a 404 too
 		return nil, nil, errNoQuery
 	case err != nil:
 		return nil, nil, Invalidf("%v", err)
 	}
-	a.setReadHeaders(c, mode, index)
+	a.setReadHeaders(c, index)
 	return q, v, nil
 }
 

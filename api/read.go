@@ -36,11 +36,8 @@ const (
 //	                              ... a write to a: evaluate again: "y" at index 9
 //	                      <---    X-Consul-Index: 9, "y"
 func (a *API) read(c *call, eval evaluate) (any, error) {
-	c.mode = a.effectiveMode(c)
-	if !c.confirmed || c.mode != state.Default {
-		if err := a.cfg.Store.Barrier(c.r.Context(), c.mode); err != nil {
-			return nil, err
-		}
+	if _, err := a.view(c); err != nil {
+		return nil, err
 	}
 	value, index, err := a.block(c, a.judged(c, eval))
 	if r, ok := value.(refusal); ok {
@@ -52,7 +49,7 @@ func (a *API) read(c *call, eval evaluate) (any, error) {
 	if d, ok := value.(indexed); ok {
 		index = d.answerIndex()
 	}
-	a.setReadHeaders(c, c.mode, index)
+	a.setReadHeaders(c, index)
 	return value, nil
 }
 
@@ -61,23 +58,40 @@ func (a *API) read(c *call, eval evaluate) (any, error) {
 // read.
 type indexed interface{ answerIndex() uint64 }
 
-// effectiveMode returns the mode in which a read is answered. It is the mode
-// that was asked for, with two exceptions. A stale read becomes a default one
-// when this server's state is older than ?max_stale allows. A default read of
-// the catalog or of health becomes a stale one while this server's state is not
-// older than Config.DiscoveryMaxStale.
-func (a *API) effectiveMode(c *call) state.ReadMode {
-	bound := c.q.duration("max_stale")
+// view passes a read through state.Gate and returns the state to read. It sets
+// c.mode to the mode in which the read is served.
+func (a *API) view(c *call) (_ *state.View, err error) {
+	mode, maxStale := a.freshness(c)
+	if c.confirmed && mode == state.Default { // the token check has just passed that barrier
+		c.mode = mode
+	} else if c.mode, err = state.Gate(c.r.Context(), a.cfg.Store, mode, maxStale); err != nil {
+		return nil, err
+	}
+	return a.cfg.Store.View(), nil
+}
+
+// freshness returns the mode that a read asks for, and its bound on staleness or 0.
+// A default read of the catalog or of health is a stale one if
+// Config.DiscoveryMaxStale is set.
+func (a *API) freshness(c *call) (state.ReadMode, time.Duration) {
+	maxStale := c.q.duration("max_stale")
 	if c.q.mode == state.Default && c.discovers && !c.q.flag("leader") {
-		bound = a.cfg.DiscoveryMaxStale
+		maxStale = a.cfg.DiscoveryMaxStale
 	}
-	if bound == 0 {
-		return c.q.mode
+	if maxStale == 0 {
+		return c.q.mode, 0
 	}
-	if _, age := a.cfg.Store.Contact(); age > bound {
-		return state.Default
+	return state.Stale, maxStale
+}
+
+// servedStale reports whether a read could be served now without a leader.
+func (a *API) servedStale(c *call) bool {
+	mode, maxStale := a.freshness(c)
+	if mode != state.Stale || maxStale == 0 {
+		return mode == state.Stale
 	}
-	return state.Stale
+	_, age := a.cfg.Store.Contact()
+	return age <= maxStale
 }
 
 // discovers reports whether a path is about nodes, services and checks.
@@ -113,6 +127,9 @@ func (a *API) block(c *call, eval evaluate) (any, uint64, error) {
 		changed = refused || q.Changed(view, value, index, !sameRules(who, c.who))
 		return w.changed, changed
 	})
+	if err == nil && !changed {
+		err = a.cfg.Store.Barrier(c.r.Context(), state.Stale) // the server may have missed a recovery meanwhile
+	}
 	if err == nil && !changed {
 		value, index = eval(a.cfg.Store.View(), nil) // the same answer may have a newer index now
 	}
@@ -171,13 +188,13 @@ func (a *API) waitOf(c *call) time.Duration {
 
 // setReadHeaders tells the client how new the answer is. The index is never 0,
 // because a query with ?index=0 does not block.
-func (a *API) setReadHeaders(c *call, mode state.ReadMode, index uint64) {
+func (a *API) setReadHeaders(c *call, index uint64) {
 	known, age := a.cfg.Store.Contact()
 	h := c.w.Header()
 	h.Set("X-Consul-Index", strconv.FormatUint(max(index, 1), 10))
 	h.Set("X-Consul-Knownleader", strconv.FormatBool(known))
 	h.Set("X-Consul-Lastcontact", strconv.FormatInt(age.Milliseconds(), 10))
-	h.Set("X-Consul-Effective-Consistency", modeName(mode))
+	h.Set("X-Consul-Effective-Consistency", modeName(c.mode))
 	if c.q.flag("cached") {
 		h.Set("X-Cache", "MISS")
 	}

@@ -28,11 +28,10 @@ func (a *API) snapshotRoutes() []route {
 // snapshotSave answers an archive of the state. The view is immutable, so the
 // server continues its work however slowly the client reads.
 func (a *API) snapshotSave(c *call) (any, error) {
-	mode := a.effectiveMode(c)
-	if err := a.cfg.Store.Barrier(c.r.Context(), mode); err != nil {
+	v, err := a.view(c)
+	if err != nil {
 		return nil, err
 	}
-	v := a.cfg.Store.View()
 	servers, index := a.cfg.Store.RaftServers()
 	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.Shown()), Index: v.Shown(), Term: v.Term, ConfigurationIndex: index}
 	switch format := c.q.text("format"); {
@@ -48,7 +47,7 @@ func (a *API) snapshotSave(c *call) (any, error) {
 		}
 		meta.Configuration.Servers = append(meta.Configuration.Servers, archive.Server{Suffrage: suffrage, ID: s.ID, Address: s.Address})
 	}
-	a.setReadHeaders(c, mode, v.Shown())
+	a.setReadHeaders(c, v.Shown())
 	return download(func(w io.Writer) error {
 		return archive.Write(w, meta, func(w io.Writer) error { return state.SaveState(w, v) })
 	}), nil

@@ -66,12 +66,11 @@ func (a *API) txn(c *call) (any, error) {
 	case writes:
 		return a.txnWrite(c, ops)
 	}
-	mode := a.effectiveMode(c)
-	if err := a.cfg.Store.Barrier(c.r.Context(), mode); err != nil {
+	v, err := a.view(c)
+	if err != nil {
 		return nil, err
 	}
-	v := a.cfg.Store.View()
-	a.setReadHeaders(c, mode, v.Shown())
+	a.setReadHeaders(c, v.Shown())
 	return c.outcome(v.ReadTxn(ops)), nil
 }
 

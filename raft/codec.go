@@ -34,6 +34,7 @@ const (
 	kindReadRequest
 	kindReadResponse
 	kindStaleTerm
+	kindFork
 )
 
 // AppendMessage appends the encoding of m to dst. The package comment describes
@@ -87,6 +88,9 @@ func AppendMessage(dst []byte, m Message) []byte {
 		dst = wire.AppendBool(appendUvarints(dst, b.Seq, uint64(b.Index)), b.OK)
 	case StaleTerm:
 		dst[kind] = kindStaleTerm
+	case Fork:
+		dst[kind] = kindFork
+		dst = appendUvarints(dst, uint64(b.Last.Index), uint64(b.Last.Term))
 	default:
 		panic(fmt.Sprintf("raft: encode message: unknown body %T", m.Body))
 	}
@@ -152,6 +156,8 @@ func readBody(r *wire.Reader, kind byte, term Term) Body {
 		return ReadResponse{Seq: r.Uvarint(), Index: readIndex(r), OK: r.Bool()}
 	case kindStaleTerm:
 		return StaleTerm{}
+	case kindFork:
+		return Fork{Position{readIndex(r), readTerm(r)}}
 	}
 	r.Fail(fmt.Errorf("%w: unknown kind of message", wire.ErrNewer))
 	return nil

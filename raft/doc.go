@@ -136,7 +136,7 @@
 //	  a cluster is founded                raft.go         Bootstrap
 //	  members are added or removed        membership.go   ChangeMembers
 //	  a server has lost its disk          newcomer.go
-//	  a majority is lost for good         recover.go      Recover
+//	  a majority is lost for good         recover.go      Raft.Recover, Epoch
 //
 // raft.go is the place to start reading: each event enters there. types.go,
 // message.go and configuration.go define the data, codec.go turns it into bytes,

@@ -20,6 +20,14 @@ type election struct {
 // leader's work. It still votes for others.
 func (r *Raft) Abstain(yes bool) { r.election.abstains = yes }
 
+// StepDown ends this server's leadership or candidacy.
+func (r *Raft) StepDown(now time.Duration) {
+	r.advance(now)
+	if r.role != Follower {
+		r.becomeFollower(r.hard.Term)
+	}
+}
+
 // drawElectionTimeout restarts the election timer. "Raft uses randomized
 // election timeouts to ensure that split votes are rare and that they are
 // resolved quickly" (raft 5.2).
@@ -40,9 +48,9 @@ func drawBetween(rnd *rand.Rand, low, high time.Duration) time.Duration {
 // committed: "a server that is not part of its own latest configuration should
 // still start new elections, as it might still be needed until the C_new entry is
 // committed" (thesis 4.2.2). A server without any configuration waits for one
-// (thesis 4.1), and a newcomer waits for its log.
+// (thesis 4.1), and a newcomer or a fenced server waits for its log.
 func (r *Raft) mayCampaign() bool {
-	if r.election.abstains || r.hard.Newcomer() {
+	if r.election.abstains || r.hard.Newcomer() || r.Fenced() || r.diverged != "" {
 		return false
 	}
 	if r.members.quorum.contains(r.cfg.ID) {
@@ -223,11 +231,11 @@ func (r *Raft) becomeFollower(term Term) {
 }
 
 // follow makes this server a follower of the leader of its term. It returns
-// false if the term already has another leader, which cannot happen in a
-// correct cluster.
+// false, and stops the server, if the term already has another leader. That cannot
+// happen in a correct cluster (raft 5.2).
 func (r *Raft) follow(leader NodeID) bool {
 	if r.role == Leader || r.leader != "" && r.leader != leader {
-		r.trace(meetsSecondLeader, leader)
+		r.diverge("term %d has two leaders, %s and %s", r.hard.Term, r.leader, leader)
 		return false
 	}
 	if r.role != Follower {

@@ -18,6 +18,7 @@ func (r *Raft) Check() error {
 		{r.role == Follower || r.hard.Term > 0 || r.role == PreCandidate, "nobody stands for term 0"},
 		{r.hard.Vote == "" || r.hard.Newcomer() || r.hard.Term > 0, "there are no votes in term 0"},
 		{!r.hard.Newcomer() || r.role == Follower, "a newcomer does not stand for election"},
+		{!r.Fenced() && r.diverged == "" || r.role == Follower, "a fenced or stopped server does not campaign"},
 		{r.log.base <= r.snapshot.Index, "only what a snapshot covers is compacted"},
 		{r.snapshot.Index <= r.log.handed, "a snapshot covers only what was applied"},
 		{r.log.handed <= r.log.commit, "only committed entries are applied"},

@@ -118,6 +118,11 @@ type ReadResponse struct {
 // Message.Term (raft 5.1).
 type StaleTerm struct{}
 
+// Fork tells a follower the last entry before the leader's epoch began. It has no
+// response, and older releases skip it.
+type Fork struct{ Last Position }
+
+func (Fork) body()          {}
 func (VoteRequest) body()   {}
 func (VoteResponse) body()  {}
 func (AppendRequest) body() {}
@@ -224,6 +229,9 @@ func (b ReadResponse) String() string {
 
 // String returns "stale term".
 func (StaleTerm) String() string { return "stale term" }
+
+// String returns "fork after 4/2".
+func (b Fork) String() string { return fmt.Sprint("fork after ", b.Last) }
 
 // String returns "5/2 x": index, term and data. For the other kinds of entry it
 // shows "noop" or the configuration instead of the data.

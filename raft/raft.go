@@ -33,6 +33,11 @@ type Raft struct {
 	asked    askedReads  // reads that wait for the leader's answer
 	fill     Index       // a newcomer needs the log up to here; 0 if that is unknown; see newcomer.go
 	incoming *incoming   // a snapshot being received, or nil
+
+	// See recover.go.
+	fork     fork   // of the newest epoch for which it is known
+	rejoined Epoch  // the whole log was found in, or received from, a leader of this epoch
+	diverged string // why the server has stopped, or ""
 }
 
 // New returns a server that starts at the time now and found st on its disk. It
@@ -65,7 +70,7 @@ func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 	}
 	r.asked.next = cfg.Rand.Uint64()
 	r.drawElectionTimeout()
-	if r.members.quorum.isOnly(cfg.ID) {
+	if r.members.quorum.isOnly(cfg.ID) && !r.Fenced() {
 		r.campaign()
 	}
 	return r, nil
@@ -103,6 +108,18 @@ func (r *Raft) Bootstrap(now time.Duration, cluster ClusterID, c Configuration) 
 		r.campaign()
 	}
 	return nil
+}
+
+// RestoreCommit tells a server that has just started that the entry at p is
+// committed, so that it can apply entries before it has a leader. The caller must
+// have seen it committed in p's own term. RestoreCommit reports whether the log
+// has the entry.
+func (r *Raft) RestoreCommit(p Position) bool {
+	if !r.log.matches(p.Index, p.Term) {
+		return false
+	}
+	r.log.commit = max(r.log.commit, p.Index)
+	return true
 }
 
 // Deadline returns when Tick is due next.
@@ -151,18 +168,19 @@ func (r *Raft) Receive(now time.Duration, m Message) {
 // admits reports whether the message is for this server and from its cluster.
 // A server belongs to a cluster for good once its log has an entry.
 func (r *Raft) admits(m Message) bool {
-	if m.To != r.cfg.ID || m.From == r.cfg.ID {
+	if m.To != r.cfg.ID || m.From == r.cfg.ID || r.diverged != "" {
 		return false
 	}
 	if m.Cluster != 0 && r.hard.Cluster != 0 && m.Cluster != r.hard.Cluster && r.log.last() > 0 {
 		r.trace(meetsOtherCluster, m.From, m.Cluster)
 		return false
 	}
-	if b, ok := m.Body.(VoteRequest); ok && !b.Transfer && r.standsByLeader() {
+	b, ok := m.Body.(VoteRequest)
+	if ok && !b.Transfer && r.standsByLeader() {
 		ignoresVoteRequest.Hit()
 		return false
 	}
-	return true
+	return !ok || b.LastTerm.Epoch() == m.Term.Epoch() // older releases campaign although they are fenced
 }
 
 // isFromLeader reports whether only leaders send such a message.
@@ -261,6 +279,8 @@ func (r *Raft) dispatch(m Message) {
 		r.handleReadRequest(m.From, b)
 	case ReadResponse:
 		r.handleReadResponse(m.From, b)
+	case Fork:
+		r.fork = fork{m.Term.Epoch(), b.Last}
 	}
 }
 

@@ -49,6 +49,9 @@ func (r *Raft) sendAppend(p *progress, maxBytes int) bool {
 		r.sendSnapshot(p)
 		return false
 	}
+	if prevTerm.Epoch() < r.Epoch() {
+		r.sendFork(p.id)
+	}
 	b := AppendRequest{PrevIndex: prev, PrevTerm: prevTerm, Commit: r.log.commit}
 	if maxBytes > 0 {
 		var size int
@@ -109,11 +112,13 @@ func (r *Raft) handleAppendRequest(from NodeID, b AppendRequest) {
 		return
 	}
 	b = b.after(r.log.commit)
+	if !r.agreesOnCommitted(from, Position{b.PrevIndex, b.PrevTerm}) {
+		return
+	}
 	last := b.PrevIndex + Index(len(b.Entries))
 	if last < r.log.commit {
 		getsOldAppend.Hit()
-		// All of it is committed here, so the leader has it as well (leader completeness).
-		r.sendDurable(from, AppendAccept{Match: r.log.commit})
+		r.acceptCommitted(from, last)
 		return
 	}
 	if !r.log.matches(b.PrevIndex, b.PrevTerm) {
@@ -121,7 +126,13 @@ func (r *Raft) handleAppendRequest(from NodeID, b AppendRequest) {
 		return
 	}
 	if n := r.log.conflict(b.Entries); n < len(b.Entries) {
+		if !r.mayDiscard(from, b.Entries[n].Index) {
+			return
+		}
 		r.overwrite(b.Entries[n:])
+	}
+	if last == r.log.last() {
+		r.rejoined = r.hard.Term.Epoch()
 	}
 	r.log.commit = max(r.log.commit, min(b.Commit, last))
 	r.sendDurable(from, AppendAccept{Match: last})

@@ -43,6 +43,7 @@ func (r *Raft) Compact(now time.Duration, meta SnapshotMeta) {
 	if meta.Index <= r.snapshot.Index || !r.log.matches(meta.Index, meta.Term) {
 		return
 	}
+	r.rememberFork()
 	r.snapshot = meta
 	r.members.compact(meta.Index)
 	keep := r.log.keepFrom(meta.Index, r.cfg.KeepEntries, r.cfg.KeepBytes)
@@ -129,6 +130,9 @@ func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, l
 	}
 	p.sending.reading, p.sending.out = false, true
 	p.sentAt = r.now
+	if read.Offset == 0 {
+		r.sendFork(p.id)
+	}
 	r.send(p.id, SnapshotPart{Meta: p.sending.meta, Offset: read.Offset, Data: data, Last: last})
 }
 
@@ -156,13 +160,13 @@ func (r *Raft) retrySnapshot(p *progress) {
 // the snapshot takes the place of the log and the state machine, all at once;
 // until that write is durable, the old state is on disk, whole.
 func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
-	if !r.follow(from) || r.asksFirst() {
+	if !r.follow(from) || r.asksFirst() || !r.agreesOnCommitted(from, Position{b.Meta.Index, b.Meta.Term}) {
 		return
 	}
 	if b.Meta.Index <= r.log.commit {
 		getsOldSnapshot.Hit()
 		r.incoming = nil
-		r.sendDurable(from, AppendAccept{Match: r.log.commit})
+		r.acceptCommitted(from, b.Meta.Index)
 		return
 	}
 	if r.log.matches(b.Meta.Index, b.Meta.Term) {
@@ -171,6 +175,9 @@ func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
 		r.incoming = nil
 		r.log.commit = b.Meta.Index
 		r.sendDurable(from, AppendAccept{Match: b.Meta.Index})
+		return
+	}
+	if !r.mayDiscard(from, 1) {
 		return
 	}
 	in := r.incoming
@@ -195,7 +202,7 @@ func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
 func (r *Raft) restore(meta SnapshotMeta) {
 	r.trace(restoresSnapshot, meta.Index, meta.Term)
 	r.incoming = nil
-	r.snapshot = meta
+	r.snapshot, r.rejoined = meta, r.hard.Term.Epoch()
 	r.log.reset(meta.Index, meta.Term)
 	r.members = membership{}
 	r.members.place(meta.Index, meta.Config)

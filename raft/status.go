@@ -148,6 +148,12 @@ func (r *Raft) Committed() Index { return r.log.commit }
 // LastIndex returns the index of the last entry of the log, or 0.
 func (r *Raft) LastIndex() Index { return r.log.last() }
 
+// Last returns the position of the last entry of the log.
+func (r *Raft) Last() Position { return Position{r.log.last(), r.log.lastTerm()} }
+
+// Newcomer reports whether this server may have lost entries or votes; see newcomer.go.
+func (r *Raft) Newcomer() bool { return r.hard.Newcomer() }
+
 // FirstIndex returns the index of the first entry that is kept, which is
 // LastIndex+1 if there is none.
 func (r *Raft) FirstIndex() Index { return r.log.base + 1 }

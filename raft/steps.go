@@ -5,15 +5,14 @@ import "praetor/internal/steps"
 // The steps that a server logs, with their sentences.
 var (
 	// Elections.
-	asksForPreVotes   = steps.New("raft: asks for pre-votes for term %d")
-	campaigns         = steps.New("raft: campaigns")
-	votesFor          = steps.New("raft: votes for %s")
-	losesElection     = steps.New("raft: loses as %s")
-	becomesLeader     = steps.New("raft: becomes leader")
-	lacksMajority     = steps.New("raft: has not heard from a majority")
-	stepsDown         = steps.New("raft: steps down")
-	follows           = steps.New("raft: follows %s")
-	meetsSecondLeader = steps.New("raft: ignores a second leader %s")
+	asksForPreVotes = steps.New("raft: asks for pre-votes for term %d")
+	campaigns       = steps.New("raft: campaigns")
+	votesFor        = steps.New("raft: votes for %s")
+	losesElection   = steps.New("raft: loses as %s")
+	becomesLeader   = steps.New("raft: becomes leader")
+	lacksMajority   = steps.New("raft: has not heard from a majority")
+	stepsDown       = steps.New("raft: steps down")
+	follows         = steps.New("raft: follows %s")
 
 	// The cluster and its members.
 	bootstraps          = steps.New("raft: bootstraps cluster %x with %s")
@@ -22,6 +21,10 @@ var (
 	meetsOtherCluster   = steps.New("raft: ignores %s of cluster %x")
 	usesConfiguration   = steps.New("raft: uses the configuration of %d: %s")
 	leavesConfiguration = steps.New("raft: has left the configuration")
+
+	// Recovery; see recover.go.
+	recovers = steps.New("raft: begins epoch %v after index %d")
+	diverges = steps.New("raft: stops: %s")
 
 	// Leadership transfer.
 	transfersLeadership = steps.New("raft: transfers the leadership to %s")

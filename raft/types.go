@@ -1,6 +1,8 @@
 package raft
 
 import (
+	"cmp"
+	"fmt"
 	"time"
 
 	"praetor/internal/steps"
@@ -41,6 +43,22 @@ type Entry struct {
 	Kind  EntryKind
 	Data  []byte
 }
+
+// Position identifies an entry: two logs of a cluster that both have it are equal
+// up to there (raft 5.3).
+type Position struct {
+	Index Index
+	Term  Term
+}
+
+// Compare returns +1 if a log that ends at p is more up-to-date than one that ends
+// at q (raft 5.4.1), -1 if it is less so, and 0 if they are equal.
+func (p Position) Compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
+}
+
+// String returns "5/2": the index and the term.
+func (p Position) String() string { return fmt.Sprintf("%d/%d", p.Index, p.Term) }
 
 // HardState is what a server must remember after a crash, apart from its log
 // (raft figure 2, persistent state).

@@ -81,7 +81,13 @@ func appendParts(ctx context.Context, c *invocation, name, parts string) (string
 	return name + extension, nil
 }
 
-func snapshotSave(ctx context.Context, c *invocation, name string, stale bool) (err error) {
+func snapshotSave(ctx context.Context, c *invocation, name string, stale bool) error {
+	return saveVerified(c, name, func(w io.Writer) error { return c.client.Snapshot.Save(ctx, stale, w) })
+}
+
+// saveVerified stores the snapshot that save writes. The file appears only once it
+// is complete and has been read back.
+func saveVerified(c *invocation, name string, save func(io.Writer) error) (err error) {
 	f, err := os.OpenFile(name+".part", os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
@@ -92,7 +98,7 @@ func snapshotSave(ctx context.Context, c *invocation, name string, stale bool) (
 			os.Remove(f.Name())
 		}
 	}()
-	if err := c.client.Snapshot.Save(ctx, stale, f); err != nil {
+	if err := save(f); err != nil {
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {

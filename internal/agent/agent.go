@@ -154,6 +154,9 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	if err := a.buildAccess(); err != nil {
 		return err
 	}
+	if a.driver != nil {
+		a.cluster = gatedCluster{a.cluster, a.driver} // outermost, because the ACL checks read the state too
+	}
 	a.lookups = lookup.New(a.lookupConfig(), a.cluster, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }))
 	if err := a.newDNS(len(ls.dns)); err != nil {
 		return err

@@ -1,9 +1,11 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"praetor/internal/roster"
@@ -40,7 +42,7 @@ func (a *Agent) reportWaiting(ctx context.Context) {
 		expect, members := a.cfg.Server.Expect, a.lan.Members()
 		if st := a.driver.server.Status(); len(st.Config.Voters) > 0 {
 			if leaderless && st.Leader == "" {
-				a.log.Warn("agent: " + leaderlessText(st.Config, members))
+				a.log.Warn("agent: " + cmp.Or(st.Obstacle, leaderlessText(st.Config, members)))
 			}
 			leaderless = st.Leader == ""
 			continue
@@ -56,14 +58,29 @@ func (a *Agent) reportWaiting(ctx context.Context) {
 
 // leaderlessText says why a cluster has had no leader for a while.
 func leaderlessText(c raft.Configuration, members []swim.Member) string {
-	alive := 0
+	reachable, needed := 0, len(c.Voters)/2+1
+	var wiped []string
 	for _, m := range members {
-		if m.State == swim.Alive && slices.ContainsFunc(c.Voters, func(p raft.Peer) bool { return string(p.ID) == m.ID }) {
-			alive++
+		a := roster.AgentOf(m)
+		switch {
+		case m.State != swim.Alive || !c.IsVoter(raft.NodeID(m.ID)):
+		case a.SaysCluster && a.Cluster == 0:
+			wiped = append(wiped, m.Name)
+		default:
+			reachable++
 		}
 	}
-	return fmt.Sprintf("this server's cluster has no leader: %d of its %d servers that vote are to be seen, and %d are needed; start the others again. If they are gone for good, read %s",
-		alive, len(c.Voters), len(c.Voters)/2+1, recoverPage)
+	text := fmt.Sprintf("this server's cluster has no leader: %d of %d voters are reachable with their logs, and %d are needed", reachable, len(c.Voters), needed)
+	switch {
+	case reachable >= needed:
+		return text + "; check that they can reach each other's server port, and read their logs"
+	case len(wiped) > 0:
+		text += "; these have lost their logs and cannot vote: " + strings.Join(wiped, ", ")
+	}
+	if len(c.Voters)-len(wiped) < needed {
+		return text + ". Put their raft directories back, or read " + recoverPage
+	}
+	return text + "; start the others again. If they are gone for good, read " + recoverPage
 }
 
 // isAlone reports whether no other server is alive.

@@ -33,12 +33,14 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 	gauge("consul.members.servers", servers)
 	gauge("consul.members.clients", clients)
 
-	v := h.driver.server.View()
-	u := v.Catalog.Usage()
-	gauge("consul.state.nodes", u.Nodes)
-	gauge("consul.state.services", u.Services)
-	gauge("consul.state.service_instances", u.Instances)
-	gauge("consul.state.kv_entries", v.KV.Len())
+	if h.driver.caughtUp() { // zeros would look like lost data
+		v := h.driver.server.View()
+		u := v.Catalog.Usage()
+		gauge("consul.state.nodes", u.Nodes)
+		gauge("consul.state.services", u.Services)
+		gauge("consul.state.service_instances", u.Instances)
+		gauge("consul.state.kv_entries", v.KV.Len())
+	}
 
 	if !h.driver.server.Status().Leading {
 		return

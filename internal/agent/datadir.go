@@ -47,7 +47,12 @@ func openDataDir(path string, log LogDisk) (*dataDir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
 	}
-	f, err := lockFile(filepath.Join(path, "lock"))
+	return lockDataDir(path, log, os.O_CREATE|os.O_RDWR)
+}
+
+// lockDataDir locks an existing directory. flag says how to open the lock file.
+func lockDataDir(path string, log LogDisk, flag int) (*dataDir, error) {
+	f, err := lockFile(filepath.Join(path, "lock"), flag)
 	if errors.Is(err, errLocked) {
 		return nil, fmt.Errorf("data directory %s is in use by another process: stop that agent, or choose another directory with -data-dir", path)
 	} else if err != nil {
@@ -77,18 +82,23 @@ func (d *dataDir) close() {
 
 // openLog opens the Raft log, or creates an empty one. Close the log before d.
 func (d *dataDir) openLog() (w *wal.WAL, stored raft.Stored, err error) {
-	disk := d.log.Disk
-	if disk == nil {
-		d.raft, err = wal.OSDisk(d.file("raft"))
-		disk = d.raft
-	}
-	if err == nil {
-		w, stored, err = wal.Open(disk, d.log.Options)
+	if err = d.openLogDisk(); err == nil {
+		w, stored, err = wal.Open(d.log.Disk, d.log.Options)
 	}
 	if err != nil {
 		return nil, stored, fmt.Errorf("open the log in %s: %w", d.file("raft"), err)
 	}
 	return w, stored, nil
+}
+
+// openLogDisk sets d.log.Disk, unless a test has provided one.
+func (d *dataDir) openLogDisk() (err error) {
+	if d.log.Disk == nil {
+		if d.raft, err = wal.OSDisk(d.file("raft")); err == nil {
+			d.log.Disk = d.raft
+		}
+	}
+	return err
 }
 
 // hasLog reports whether a server has written a log here.

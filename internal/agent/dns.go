@@ -58,7 +58,7 @@ func (a *Agent) serveDNS(ls *listeners) {
 	}
 }
 
-// lookupConfig says how other datacenters are asked.
+// lookupConfig says how DNS reads the catalogs.
 func (a *Agent) lookupConfig() lookup.Config {
 	from := a.cfg.DNS
 	c := lookup.Config{Datacenter: a.cfg.Node.Datacenter, Cache: from.UseCache, MaxAge: from.CacheMaxAge}

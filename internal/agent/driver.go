@@ -31,7 +31,8 @@ type driver struct {
 	meters          *telemetry.ServerMetrics
 	standstillCheck standstill
 
-	fail func(error) // called with the reason if the server cannot go on
+	fail      func(error)                  // called with the reason if the server cannot go on
+	recovered func(server.RecoveryOutcome) // called once if the server was asked to recover
 
 	// Requests that wait for an answer. Only the loop uses these fields.
 	nextID    server.RequestID
@@ -63,6 +64,9 @@ func (d *driver) carryOut(now time.Duration) {
 		d.answer(e)
 		if e.Fatal != nil {
 			d.fail(e.Fatal)
+		}
+		if e.Recovery != 0 {
+			d.recovered(e.Recovery)
 		}
 		for _, wake := range e.Wake {
 			go wake()

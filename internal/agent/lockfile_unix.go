@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// lockFile creates a file if necessary, and locks it until it is closed.
-func lockFile(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+// lockFile opens a file with the given flag, and locks it until it is closed.
+func lockFile(path string, flag int) (*os.File, error) {
+	f, err := os.OpenFile(path, flag, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -7,15 +7,19 @@ import (
 	"syscall"
 )
 
-// lockFile creates a file if necessary, and locks it until it is closed: nobody
+// lockFile opens a file with the given flag, and locks it until it is closed: nobody
 // else can open a file that is not shared.
-func lockFile(path string) (*os.File, error) {
+func lockFile(path string, flag int) (*os.File, error) {
 	name, err := syscall.UTF16PtrFromString(path)
 	if err != nil {
 		return nil, err
 	}
 	const shared, sharingViolation = 0, syscall.Errno(32)
-	handle, err := syscall.CreateFile(name, syscall.GENERIC_READ|syscall.GENERIC_WRITE, shared, nil,
+	access := uint32(syscall.GENERIC_READ)
+	if flag&os.O_RDWR != 0 {
+		access |= syscall.GENERIC_WRITE
+	}
+	handle, err := syscall.CreateFile(name, access, shared, nil,
 		syscall.OPEN_ALWAYS, syscall.FILE_ATTRIBUTE_NORMAL, 0)
 	if errors.Is(err, sharingViolation) {
 		err = errLocked

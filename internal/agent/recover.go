@@ -1,45 +1,51 @@
 package agent
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"praetor/api/archive"
 	"praetor/internal/agent/durable"
+	"praetor/internal/agent/telemetry"
 	"praetor/internal/entropy"
+	"praetor/internal/server"
+	"praetor/internal/state"
 	"praetor/internal/textfile"
 	"praetor/raft"
 	"praetor/raft/wal"
 )
 
-// Recovery gives an operator access to the log of a stopped server. It is
-// needed when a majority of the cluster is gone for good, and the remaining
-// servers must go on.
+// Recovery gives an operator access to the log of a stopped server. It never
+// changes the log.
 type Recovery struct {
 	ID      raft.NodeID
 	Members raft.Configuration // the servers of the cluster, according to the log
-	Last    raft.Index         // the log's last entry
-	Term    raft.Term          // the term of that entry
+	Last    raft.Position      // of the log's last entry
 
-	data   *dataDir
-	wal    *wal.WAL
-	stored raft.Stored
+	data     *dataDir
+	stored   raft.Stored
+	snapshot *wal.SnapshotReader // nil if the log has none
 }
 
-// OpenRecovery opens the log in a data directory. It changes nothing yet.
+// OpenRecovery reads the log in a data directory, which may be read-only.
 func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
-	if d := (&dataDir{path: path, log: log}); !d.hasLog() {
-		if err := d.refuseConsulLog(); err != nil {
-			return nil, err
-		}
-		return nil, fmt.Errorf("%s is not the data directory of a server: there is no log in it", path)
+	d := &dataDir{path: path, log: log}
+	if !d.hasLog() {
+		return nil, cmp.Or(d.refuseConsulLog(), fmt.Errorf("%s is not the data directory of a server: there is no log in it", path))
 	}
-	r := &Recovery{}
-	if r.data, err = openDataDir(path, log); err != nil {
+	r := &Recovery{data: d}
+	if locked, err := lockDataDir(path, log, os.O_RDONLY); err == nil {
+		r.data = locked
+	} else if !errors.Is(err, fs.ErrNotExist) { // a copy may lack the lock file
 		return nil, err
 	}
 	defer func() {
@@ -48,89 +54,120 @@ func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
 		}
 	}()
 	id, err := r.data.nodeID("", true, entropy.Source{}) // with a log, no ID is generated
-	if err != nil {
+	if err = cmp.Or(err, r.data.openLogDisk()); err != nil {
 		return nil, err
 	}
-	if r.wal, r.stored, err = r.data.openLog(); err != nil {
-		return nil, err
+	if r.data.raft != nil {
+		r.data.raft.ReadOnly()
 	}
-	r.ID, r.Last, r.Term = raft.NodeID(id), r.stored.Snapshot.Index, r.stored.Snapshot.Term
+	if r.stored, r.snapshot, err = wal.Inspect(r.data.log.Disk); err != nil {
+		return nil, fmt.Errorf("read the log in %s: %w", r.data.file("raft"), err)
+	}
+	r.ID, r.Last = raft.NodeID(id), raft.Position{Index: r.stored.Snapshot.Index, Term: r.stored.Snapshot.Term}
 	if n := len(r.stored.Entries); n > 0 {
-		r.Last, r.Term = r.stored.Entries[n-1].Index, r.stored.Entries[n-1].Term
+		r.Last = raft.Position{Index: r.stored.Entries[n-1].Index, Term: r.stored.Entries[n-1].Term}
 	}
 	r.Members, err = raft.StoredConfiguration(r.stored)
 	return r, err
 }
 
-// Alone turns this server into a cluster of its own. The change is on disk when
-// Alone returns.
+// Alone asks this server to become the only voter of its cluster at its next
+// start. The request is a peers.json, which is durable when Alone returns.
 func (r *Recovery) Alone() error {
-	self, _ := r.Members.Peer(r.ID)
-	self.ID = r.ID // the log may not list this server; gossip then provides its address
-	_, err := forceConfiguration(r.wal, r.stored, raft.Configuration{Voters: []raft.Peer{self}})
-	return err
+	self, _ := r.Members.Peer(r.ID) // the log may not list this server; its address is not needed
+	b, err := json.Marshal([]listedPeer{{ID: string(r.ID), Address: self.Addr}})
+	path := r.data.file("raft", filePeers)
+	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o700), durable.Replace(path, b)); err != nil {
+		return err
+	}
+	return os.Chmod(path, 0o644) // the agent may run as another user
 }
 
-// Close closes the log, so that an agent can use the directory again.
-func (r *Recovery) Close() (err error) {
-	if r.wal != nil {
-		err = r.wal.Close()
+// Save writes everything in the log as a backup that 'snapshot restore' accepts. It
+// includes the last writes even if they were never acknowledged.
+func (r *Recovery) Save(w io.Writer) (err error) {
+	var v *state.View
+	if r.snapshot != nil {
+		v, err = state.LoadView(r.snapshot)
+	}
+	if err == nil {
+		v, err = server.Replay(r.stored, v)
+	}
+	if err != nil {
+		return err
+	}
+	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.Shown()), Index: v.Shown(), Term: v.Term, Version: archive.OwnVersion}
+	return archive.Write(w, meta, func(w io.Writer) error { return state.SaveState(w, v) })
+}
+
+// Close lets an agent use the directory again.
+func (r *Recovery) Close() {
+	if r.snapshot != nil {
+		r.snapshot.Close()
 	}
 	r.data.close()
-	return err
 }
 
-// forceConfiguration appends a configuration to the log and makes it durable.
-// It returns what is on disk then.
-func forceConfiguration(w *wal.WAL, s raft.Stored, c raft.Configuration) (raft.Stored, error) {
-	change, err := raft.Recover(s, c)
-	if err != nil || change.Hard == nil {
-		return s, err
-	}
-	if err := errors.Join(w.Append(change), w.Sync()); err != nil {
-		return s, err
-	}
-	s.Hard, s.Entries = *change.Hard, append(slices.Clip(s.Entries), change.Entries...)
-	return s, nil
-}
-
-// filePeers is a file in which Consul's operators list the remaining servers
-// before they start them. It is read once.
+// filePeers, in the log's directory, lists the servers that are left after the loss
+// of a majority. The name and the format are Consul's.
 const filePeers = "peers.json"
 
-// applyPeersFile applies the operator's file, if there is one, and renames it.
-func (a *Agent) applyPeersFile(s raft.Stored) (raft.Stored, error) {
+// readPeersFile returns the recovery that the operator has asked for, or nil.
+func (a *Agent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	path := a.data.file("raft", filePeers)
 	b, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
+		return nil, nil
 	}
-	aside := path + ".applied"
 	old, e := raft.StoredConfiguration(s)
-	switch {
-	case err != nil:
-	case errors.Is(e, raft.ErrNoConfiguration): // a new server to which the file was copied
-		aside = path + ".ignored"
-		a.log.Warn("agent: this server has no log to recover, so it ignores "+path, "renamed", aside)
-	case e != nil:
-		err = e
-	default:
-		var c raft.Configuration
-		self := raft.Peer{ID: raft.NodeID(a.id), Addr: a.serverAddr().String()}
-		if c, err = parsePeers(b, self, old); err == nil {
-			s, err = forceConfiguration(a.wal, s, c)
-		}
-		if err == nil {
-			a.log.Warn("agent: the servers of "+path+" are the cluster from now on", "configuration", c.String(), "before", old.String(), "renamed", aside)
-		}
+	if err == nil && errors.Is(e, raft.ErrNoConfiguration) { // a new server to which the file was copied
+		a.log.Warn("agent: this server has no log to recover, so it ignores " + path)
+		a.retirePeersFile(server.RecoveryIgnored)
+		return nil, nil
 	}
-	if err == nil {
-		err = errors.Join(os.Rename(path, aside), durable.SyncDir(a.data.file("raft")))
+	var members raft.Configuration
+	if err = cmp.Or(err, e); err == nil {
+		members, err = parsePeers(b, raft.Peer{ID: raft.NodeID(a.id), Addr: a.serverAddr().String()}, old)
 	}
 	if err != nil {
-		return s, fmt.Errorf("recover the cluster with %s: %w; mend the file, or remove it to start as before", path, err)
+		return nil, fmt.Errorf("recover the cluster with %s: %w; correct the file, or remove it to start as before", path, err)
 	}
-	return s, nil
+	a.log.Warn("agent: found " + path + "; checks with the other servers before it recovers the cluster")
+	return &server.Recovery{Members: members, Unix: time.Now().Unix()}, nil
+}
+
+// retirePeersFile renames the operator's file, so that the next start ignores it.
+func (a *Agent) retirePeersFile(outcome server.RecoveryOutcome) {
+	path, suffix := a.data.file("raft", filePeers), ".applied"
+	if outcome == server.RecoveryIgnored {
+		suffix = ".ignored"
+	}
+	a.goRun(func() {
+		if err := errors.Join(os.Rename(path, path+suffix), durable.SyncDir(filepath.Dir(path))); err != nil {
+			a.log.Error("agent: remove "+path+", or the next start will try another recovery", "error", err)
+		}
+	})
+}
+
+// explainDivergence adds to a raft.ErrDiverged what the operator must do. It is
+// called on the driver's loop.
+func (a *Agent) explainDivergence(err error) error {
+	if !errors.Is(err, raft.ErrDiverged) {
+		return err
+	}
+	return fmt.Errorf(`%s.
+This server has stopped and has kept its log. To save its data, run
+    praetor operator raft recover -data-dir=%s -save=diverged.snap
+Then, to rejoin the cluster, remove the directory %s and start the server again.
+If this server's history is the one to keep, read %s`,
+		telemetry.WithNames(err.Error(), a.nameOf), a.data.file(), a.data.file("raft"), recoverPage)
+}
+
+// listedPeer is an element of peers.json.
+type listedPeer struct {
+	ID       string `json:"id"`
+	Address  string `json:"address"`
+	NonVoter bool   `json:"non_voter"`
 }
 
 // parsePeers reads the two forms that Consul accepts: a list of addresses, and
@@ -140,10 +177,7 @@ func (a *Agent) applyPeersFile(s raft.Stored) (raft.Stored, error) {
 // A server that is not in the old configuration has no data yet. It gets its
 // vote once it has caught up.
 func parsePeers(b []byte, self raft.Peer, old raft.Configuration) (c raft.Configuration, err error) {
-	var list []struct {
-		ID, Address string
-		NonVoter    bool `json:"non_voter"`
-	}
+	var list []listedPeer
 	var addrs []string
 	if json.Unmarshal(b, &addrs) == nil {
 		for _, addr := range addrs {
@@ -163,6 +197,9 @@ func parsePeers(b []byte, self raft.Peer, old raft.Configuration) (c raft.Config
 	}
 	for _, p := range list {
 		peer := raft.Peer{ID: raft.NodeID(strings.ToLower(p.ID)), Addr: p.Address}
+		if peer.ID == self.ID {
+			peer = self
+		}
 		if p.NonVoter || !old.Contains(peer.ID) && peer.ID != self.ID {
 			c.Learners = append(c.Learners, peer)
 		} else {
@@ -170,7 +207,7 @@ func parsePeers(b []byte, self raft.Peer, old raft.Configuration) (c raft.Config
 		}
 	}
 	if !c.Contains(self.ID) {
-		return c, fmt.Errorf("this server (%s at %s) does not stand in it", self.ID, self.Addr)
+		return c, fmt.Errorf("this server (%s at %s) is not listed in it", self.ID, self.Addr)
 	}
 	return c, c.Validate()
 }

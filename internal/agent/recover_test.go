@@ -14,13 +14,13 @@ func TestParsePeersReadsBothFormsOfConsul(t *testing.T) {
 	for _, c := range []struct{ file, want string }{
 		{`["10.0.0.1:8300"]`, "voters a"},
 		{`["10.0.0.1:8300", "10.0.0.3:8300"]`, "voters a c"},
-		{`["10.0.0.2:8300"]`, "this server (a at 10.0.0.1:8300) does not stand in it"},
+		{`["10.0.0.2:8300"]`, "this server (a at 10.0.0.1:8300) is not listed in it"},
 		{`["10.0.0.1:8300", "10.0.0.9:8300"]`, "no server at 10.0.0.9:8300"},
 		{`[{"id": "A", "address": "10.0.0.1:8300", "non_voter": false}]`, "voters a"},
 		{`[{"id": "a", "address": "10.0.0.1:8300"}, {"id": "b", "address": "10.0.0.2:8300", "non_voter": true}]`, "voters a learners b"},
 		{`[{"id": "a", "address": "10.0.0.1:8300"}, {"id": "new", "address": "10.0.0.9:8300"}]`, "voters a learners new"},
 		{`[{"id": "a", "address": "x", "non_voter": true}]`, "no voter"},
-		{`[]`, "does not stand in it"},
+		{`[]`, "is not listed in it"},
 		{`{"a": 1}`, "cannot unmarshal"},
 		{``, "unexpected end"},
 	} {

@@ -27,7 +27,8 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 		return err
 	}
 	a.lan = a.newLAN(c, core.Pool, ls.gossip)
-	d := newDriver(core, a.lan, a.fail, a.log)
+	d := newDriver(core, a.lan, func(err error) { a.fail(a.explainDivergence(err)) }, a.log)
+	d.recovered = a.retirePeersFile
 	a.driver = d
 	a.others = &datacenters{
 		Datacenters: transport.NewDatacenters(ctx, a.dialer(a.trust.GreetWAN), a.cfg.Node.Datacenter, a.id, a.cfg.Raft.LeaderWait, a.log),
@@ -72,6 +73,7 @@ func (a *Agent) serveServers(ctx context.Context, l net.Listener, users http.Han
 	a.goRun(func() { a.reportWaiting(ctx) })
 	if a.driver.disk != nil {
 		a.goRun(func() { a.driver.disk.run(ctx.Done()) })
+		a.goRun(func() { a.storeMarks(ctx) })
 	}
 }
 
@@ -79,6 +81,7 @@ func (a *Agent) serveServers(ctx context.Context, l net.Listener, users http.Han
 func (a *Agent) newServer(now time.Duration) (*server.Server, error) {
 	var stored raft.Stored
 	var snapshot *state.View
+	cfg := a.serverConfig()
 	if !a.cfg.Storage.Memory {
 		err := a.data.refuseConsulLog()
 		if err != nil {
@@ -93,11 +96,12 @@ func (a *Agent) newServer(now time.Duration) (*server.Server, error) {
 		if snapshot, err = loadSnapshot(a.wal); err != nil {
 			return nil, err
 		}
-		if stored, err = a.applyPeersFile(stored); err != nil {
+		if cfg.Recovery, err = a.readPeersFile(stored); err != nil {
 			return nil, err
 		}
+		cfg.Mark = readMark(a.data.log.Disk)
 	}
-	return server.New(now, a.serverConfig(), stored, snapshot)
+	return server.New(now, cfg, stored, snapshot)
 }
 
 // loadSnapshot reads the log's snapshot. It returns nil if there is none.

@@ -25,15 +25,15 @@ func (d *driver) View() *state.View { return d.server.View() }
 // at the clock. The caller must load its View after Barrier returns. That View
 // contains everything that was committed before the lease was checked.
 func (d *driver) Barrier(ctx context.Context, mode state.ReadMode) error {
-	if mode == state.Stale {
-		return nil
-	}
-	if mode == state.Default && d.leased() {
+	if mode == state.Stale && d.caughtUp() || mode == state.Default && d.leased() {
 		return nil
 	}
 	_, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.server.Barrier(now, id, mode) })
 	return err
 }
+
+// caughtUp reports whether the View has a known age, which stale reads require.
+func (d *driver) caughtUp() bool { return d.server.LastContact(d.Now()) != server.UnknownAge }
 
 // Write implements api.Store.
 func (d *driver) Write(ctx context.Context, cmd []byte) (state.Result, error) {

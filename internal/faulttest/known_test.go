@@ -18,14 +18,9 @@ type knownFailure struct {
 }
 
 var knownFailures = []knownFailure{
-	{name: "a restarted server serves stale reads from an empty state", invariants: []invariant{neverAbsent},
-		affects: func(l layout) bool { return !l.acl() }, transient: true},
 	{name: "a restarted server denies the names of other datacenters until it has rejoined the WAN", invariants: []invariant{neverAbsent},
 		detail: `^DNS (failover.query|\S+dc1.consul. A at .2|\S+dc2.consul. A at .1)`, transient: true},
 	{name: "a second cluster receives the requests for a datacenter", after: "start a second cluster"},
-	{name: "peers.json on a lagging server overrides a healthy cluster", after: "give peers.json"},
-	{name: "two recovered servers both lead", after: "recover on two"},
-	{name: "old servers keep their own history after a recovery", after: "start the old servers"},
 	{name: "a removed gossip key stays valid in other datacenters", after: "rotate the gossip key", invariants: []invariant{revoked},
 		affects: twoDatacenters},
 }

@@ -39,6 +39,7 @@ type gathering struct {
 type pendingRead struct {
 	id       RequestID
 	deadline time.Duration
+	stale    bool     // it needs only a View of known age
 	renews   *renewal // not nil: this is a session renewal
 }
 
@@ -46,22 +47,40 @@ type pendingRead struct {
 type round struct {
 	mode    state.ReadMode
 	readers []pendingRead
+	begun   time.Duration
 	index   uint64 // the leader's answer
 }
 
 // Barrier asks for an Answer as soon as View is fresh enough for the mode.
-// Stale reads need no barrier.
+// A stale read accepts any View whose age is known. Until there is one, it waits
+// like a default read.
 func (s *Server) Barrier(now time.Duration, id RequestID, mode state.ReadMode) {
-	if mode == state.Stale {
+	stale := mode == state.Stale
+	if stale && s.LastContact(now) != UnknownAge {
 		s.answer(Answer{ID: id})
 		return
+	} else if stale {
+		holdsStaleRead.Hit()
+		mode = state.Default
 	}
 	g := &s.barriers.modes[mode]
 	if len(g.next) >= s.cfg.MaxRequests {
 		s.answer(Answer{ID: id, Err: state.ErrBusy})
 		return
 	}
-	g.next = append(g.next, pendingRead{id: id, deadline: now + s.cfg.HoldTimeout})
+	g.next = append(g.next, pendingRead{id: id, deadline: now + s.cfg.HoldTimeout, stale: stale})
+}
+
+// releaseStale ends the stale reads that wait for a leader. The View's age has
+// just become known.
+func (s *Server) releaseStale() {
+	g := &s.barriers.modes[state.Default]
+	g.next = slices.DeleteFunc(g.next, func(p pendingRead) bool {
+		if p.stale {
+			s.answer(Answer{ID: p.id})
+		}
+		return p.stale
+	})
 }
 
 // startRounds begins a round in each mode that has waiting reads and no round
@@ -80,7 +99,7 @@ func (s *Server) startRounds(now time.Duration) {
 			g.notBefore = now + renewalPause
 		}
 		b.nextID++
-		rd := &round{mode: state.ReadMode(mode), readers: g.next}
+		rd := &round{mode: state.ReadMode(mode), readers: g.next, begun: now}
 		if err := s.raft.Read(now, b.nextID, raftMode(rd.mode)); err != nil {
 			continue // there is no leader after all, or it is busy: the reads go on waiting
 		}
@@ -124,6 +143,7 @@ func (s *Server) releaseReads(now time.Duration) {
 			delaysRead.Hit()
 			return false
 		}
+		s.contact.at.CompareAndSwap(never, int64(rd.begun))
 		for _, p := range rd.readers {
 			if p.renews != nil {
 				s.renewed(now, p.renews)

@@ -28,6 +28,9 @@ type Config struct {
 	// of its cluster may not have started yet.
 	HoldBootstrap bool
 
+	Recovery *Recovery // not nil: an operator has asked for a recovery
+	Mark     Mark      // the last result of Server.Mark before the restart, if any
+
 	Raft   raft.Config // ID, Rand and Trace are filled in
 	Gossip swim.Config // Name, ID, Tags, Rand and Trace are filled in
 
@@ -60,6 +63,7 @@ type TraceEvent struct {
 	Node string
 	Term raft.Term // Raft's term at that time; 0: the line is not about Raft
 	What string
+	Warn bool // an operator should know
 
 	Gossip *swim.TraceEvent // the step of gossip that this tells of, or nil
 }
@@ -98,6 +102,13 @@ func (s *Server) raftConfig() raft.Config {
 // timeout.
 func (s *Server) ownRand() *rand.Rand {
 	return rand.New(rand.NewPCG(s.cfg.Rand.Uint64(), s.cfg.Rand.Uint64()))
+}
+
+// warn is trace for events that an operator should know about.
+func (s *Server) warn(at time.Duration, format string, args ...any) {
+	if s.cfg.Trace != nil {
+		s.cfg.Trace(TraceEvent{At: at, Node: s.cfg.Name, What: fmt.Sprintf(format, args...), Warn: true})
+	}
 }
 
 func (s *Server) trace(at time.Duration, format string, args ...any) {

@@ -44,6 +44,7 @@
 // A server's life:
 //
 //   - bootstrap.go: the first servers form a cluster
+//   - recovery.go: the survivors form it again after a majority is lost
 //   - snapshot.go, loadsnapshot.go: the state is saved, and read again
 //   - upgrade.go: servers of several releases work together
 //   - transfer.go, resign.go, withdraw.go: a server hands over, stops, or leaves
@@ -63,6 +64,7 @@
 //     before anybody hears of the change.
 //   - A Barrier that succeeds began its question to the leader after it was asked
 //     for (thesis 6.4).
+//   - No Barrier succeeds, not even a stale one, while the age of the View is unknown.
 //   - Only the leader writes the serfHealth checks of the catalog, through the log,
 //     and only when its View is current.
 //   - No voter is removed, by the autopilot or by an operator, unless those of the

@@ -87,7 +87,7 @@ func (s *Server) install(now time.Duration, meta *raft.SnapshotMeta) {
 		return s.replace(now, v)
 	}
 	s.loading = loading{task: t}
-	s.raft.Abstain(true) // another server can serve at once
+	s.holdBack(now)
 	s.out.Loads = append(s.out.Loads, t)
 	s.skipWrites(meta.Index)
 	s.trace(now, "snapshot: loads the leader's at %d", meta.Index)
@@ -98,7 +98,7 @@ func (s *Server) install(now time.Duration, meta *raft.SnapshotMeta) {
 func (s *Server) replace(now time.Duration, v *state.View) (replaced *state.View) {
 	replaced, waiting := s.machine.View, s.loading.waiting
 	s.machine.View, s.loading = v, loading{waiting: waiting}
-	s.raft.Abstain(false)
+	s.holdBack(now)
 	s.snapshots = snapshots{last: v.Index, writing: s.snapshots.writing}
 	s.published.Store(v)
 	s.trace(now, "snapshot: state replaced by the leader's at %d, with %d entries to follow", v.Index, len(waiting))

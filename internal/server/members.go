@@ -85,7 +85,7 @@ func (s *Server) addrOf(id raft.NodeID) netip.AddrPort {
 		return a
 	}
 	c := s.raft.Config() // rare: only until gossip knows the server
-	for _, list := range [][]raft.Peer{c.Voters, c.Learners, c.Outgoing, s.boot.peers} {
+	for _, list := range [][]raft.Peer{s.cfg.Recovery.peers(), c.Voters, c.Learners, c.Outgoing, s.boot.peers} {
 		for _, p := range list {
 			if p.ID == id {
 				a, _ := netip.ParseAddrPort(p.Addr)
@@ -121,6 +121,7 @@ func (s *Server) memberChanged(e swim.Event) {
 	if a := roster.AgentOf(e.Member); a.Server && a.Addr.IsValid() {
 		id := raft.NodeID(e.Member.ID)
 		d.members = true
+		s.noteEpochs()
 		if m, ok := s.memberOf(id); ok { // the server may be back under another name, and e about the old name
 			a = roster.AgentOf(m)
 		}

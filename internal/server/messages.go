@@ -18,6 +18,7 @@ type PeerBody struct {
 	Raft    *raft.Message
 	Forward *Forward
 	Reply   *Reply
+	Report  *Report
 }
 
 // PeerMessage is a message to another server. Addr is the last known address.
@@ -32,6 +33,7 @@ const (
 	peerRaft    = 1
 	peerForward = 2
 	peerReply   = 3
+	peerReport  = 4
 )
 
 // MaxPeerMessage bounds an encoded PeerBody, in bytes.
@@ -52,6 +54,7 @@ var errDamaged = errors.New("server: message was damaged on its way")
 //	raft:    | sum u32 | 1 | raft message, as package raft writes it                    |
 //	forward: | sum u32 | 2 | id uvarint | command                                       |
 //	reply:   | sum u32 | 3 | id uvarint | code | index uvarint | ok | error str | data   |
+//	report:  | sum u32 | 4 | cluster, term, last index, last term: uvarints | 3 flags   |
 func AppendPeer(dst []byte, b PeerBody) []byte {
 	at := len(dst)
 	dst = appendBody(append(dst, 0, 0, 0, 0), b)
@@ -72,6 +75,8 @@ func appendBody(dst []byte, b PeerBody) []byte {
 		dst = wire.AppendUvarint(append(dst, byte(r.Code)), r.Result.Index)
 		dst = wire.AppendString(wire.AppendBool(dst, r.Result.OK), r.Result.Err)
 		return wire.AppendBytes(dst, r.Result.Data)
+	case b.Report != nil:
+		return b.Report.append(append(dst, peerReport))
 	}
 	panic("server: encode a peer message without a body")
 }
@@ -109,6 +114,8 @@ func DecodePeer(b []byte) (PeerBody, error) {
 			r.Fail(fmt.Errorf("%w: code %d of a reply", wire.ErrNewer, p.Code))
 		}
 		return PeerBody{Reply: p}, r.Close()
+	case peerReport:
+		return PeerBody{Report: readReport(r)}, r.Close()
 	default:
 		r.Fail(fmt.Errorf("%w: message of kind %d", wire.ErrNewer, kind))
 		return PeerBody{}, r.Err()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -27,8 +28,9 @@ type Effects struct {
 	Answers      []Answer      // the requests that have ended
 	swim.Effects               // of gossip
 
-	Resigned bool  // a Resign is complete: the driver may stop
-	Fatal    error // the server cannot continue: stop it and show the error
+	Recovery RecoveryOutcome // not 0: Config.Recovery has ended, and must not be passed again
+	Resigned bool            // a Resign is complete: the driver may stop
+	Fatal    error           // the server cannot continue: stop it and show the error
 }
 
 // Server is the core of one server: Raft, gossip, the replicated state, and the
@@ -46,6 +48,7 @@ type Server struct {
 	barriers barriers
 	duties   duties
 	boot     bootstrap
+	recovery *recovery // nil unless Config.Recovery is under way
 
 	snapshots   snapshots
 	loading     loading
@@ -63,7 +66,8 @@ type Server struct {
 
 	nextCleanup time.Duration // when the next slice of a cleanup is due
 
-	membersChanged bool // since the last Status
+	membersChanged bool       // since the last Status
+	gossipEpoch    raft.Epoch // the highest that gossip shows for this cluster
 
 	published atomic.Pointer[state.View]
 	lease     atomic.Int64 // nanoseconds: View is current until then
@@ -127,6 +131,8 @@ func (s *Server) restore(now time.Duration, stored raft.Stored) (err error) {
 		return fmt.Errorf("server: raft: %w", err)
 	}
 	s.boot = s.newBootstrap()
+	s.beginRecovery(now)
+	s.resume(now, stored)
 	return nil
 }
 
@@ -175,6 +181,12 @@ func (s *Server) Deadline() time.Duration {
 	if s.needsCleanup() {
 		d = min(d, s.nextCleanup)
 	}
+	if s.recovery != nil {
+		d = min(d, s.recovery.nextSurvey)
+	}
+	if s.contact.resumeAt > 0 {
+		d = min(d, s.contact.resumeAt)
+	}
 	if s.leaving != nil {
 		d = min(d, s.leaving.deadline())
 	}
@@ -193,6 +205,8 @@ func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 		s.receiveForward(now, from, b.Forward)
 	case b.Reply != nil:
 		s.receiveReply(now, from, b.Reply)
+	case b.Report != nil:
+		s.receiveReport(now, from, b.Report)
 	}
 }
 
@@ -224,6 +238,8 @@ func (s *Server) Effects(now time.Duration) Effects {
 func (s *Server) settle(now time.Duration) {
 	s.catchUp(now)
 	for s.out.Fatal == nil {
+		s.runRecovery(now)
+		s.holdBack(now)
 		s.noticeLeadership(now)
 		s.settleTransfers()
 		s.resign(now)
@@ -237,6 +253,7 @@ func (s *Server) settle(now time.Duration) {
 			break
 		}
 	}
+	s.out.Fatal = cmp.Or(s.out.Fatal, s.raft.Err())
 	s.publishTimes(now)
 }
 
@@ -319,11 +336,7 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 func (s *Server) commands(entries []raft.Entry) []state.Entry {
 	s.applying = s.applying[:0]
 	for _, e := range entries {
-		cmd := e.Data
-		if e.Kind != raft.EntryCommand {
-			cmd = nil
-		}
-		s.applying = append(s.applying, state.Entry{Index: uint64(e.Index), Term: uint64(e.Term), Command: cmd})
+		s.applying = append(s.applying, stateEntry(e))
 	}
 	return s.applying
 }
@@ -370,5 +383,6 @@ func (s *Server) publishTimes(now time.Duration) {
 	if s.Current(now) {
 		s.contact.at.Store(int64(now))
 	}
+	s.openGate(now)
 	s.publishStatus(now)
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -10,8 +11,8 @@ import (
 )
 
 // UnknownAge is the result of LastContact on a server that does not know how
-// old its View is, because it has not caught up since its start. It is longer
-// than any bound that a reader can ask for.
+// old its View is, because it has not caught up since its start or has missed a
+// recovery. Such a server serves no reads.
 const UnknownAge time.Duration = math.MaxInt64
 
 // contact is the time when this server's View was last as new as the leader's.
@@ -29,13 +30,19 @@ const UnknownAge time.Duration = math.MaxInt64
 //	 3 s                              1000     1 s
 //	 4 s   heartbeat, commit 1000     1000     4 s
 type contact struct {
-	at atomic.Int64 // nanoseconds, or never
+	at   atomic.Int64 // nanoseconds, or never
+	open bool         // at was not never at the last openGate
 
 	// The message whose commit index is awaited. It is not replaced by newer ones:
 	// under constant writes the newest is always ahead of what is applied.
 	told   time.Duration
 	commit raft.Index // 0: none
 	term   raft.Term
+
+	// The state on disk; see resume.
+	resumeAt time.Duration // it is not served before this time; 0 once that has passed
+	onDisk   raft.Index    // its last entry; 0 if it cannot be served
+	diskAt   time.Duration // when it was current, which is before the start
 }
 
 const never = math.MinInt64
@@ -69,4 +76,60 @@ func (c *contact) age(now time.Duration) time.Duration {
 		return UnknownAge
 	}
 	return max(0, now-time.Duration(at))
+}
+
+// A Mark records that an entry is committed. Raft keeps no commit index on disk,
+// so without a mark a restarted server could apply nothing until it has a leader.
+type Mark struct {
+	Cluster raft.ClusterID
+	raft.Position
+	Age time.Duration // how long ago the state at this entry was current; negative if unknown
+}
+
+// Mark returns the newest mark, which the driver may store from time to time. It is
+// zero if there is none. Mark may be called from any goroutine.
+func (s *Server) Mark(now time.Duration) Mark {
+	age, v, st := s.LastContact(now), s.View(), s.Status() // in this order, the View is no older than age
+	if age == UnknownAge || v.Term != uint64(st.Term) {
+		return Mark{}
+	}
+	return Mark{st.Cluster, raft.Position{Index: raft.Index(v.Index), Term: st.Term}, age}
+}
+
+// resume applies the log up to Config.Mark. If no command follows the mark, that
+// state has every write that this server ever acknowledged, and it may serve stale
+// reads. Otherwise it could deny an acknowledged write that is on its disk.
+//
+// The server first gives a leader time to appear, since that has newer data.
+func (s *Server) resume(now time.Duration, stored raft.Stored) {
+	m := s.cfg.Mark
+	if m.Cluster != stored.Hard.Cluster || m.Index == 0 || !s.raft.RestoreCommit(m.Position) {
+		return
+	}
+	unproven := slices.ContainsFunc(stored.Entries, func(e raft.Entry) bool { return e.Index > m.Index && e.Kind == raft.EntryCommand })
+	if !unproven && m.Age >= 0 && m.Index >= stored.Snapshot.Index && !stored.Hard.Newcomer() {
+		s.contact.onDisk, s.contact.diskAt, s.contact.resumeAt = m.Index, now-m.Age, now+s.leaderWait()
+	}
+}
+
+// openGate decides whether the View's age is known, which every read requires.
+func (s *Server) openGate(now time.Duration) {
+	c := &s.contact
+	if now >= c.resumeAt {
+		c.resumeAt = 0
+	}
+	switch {
+	case s.missedRecovery():
+		c.at.Store(never)
+	case c.at.Load() != never:
+		c.onDisk = 0
+	case c.onDisk > 0 && c.resumeAt == 0 && s.raft.Leader() == "" && s.machine.View.Index >= uint64(c.onDisk):
+		c.at.Store(int64(c.diskAt))
+		s.trace(now, "start: has no leader, and serves stale reads from its disk, up to index %d", c.onDisk)
+	}
+	open := c.at.Load() != never
+	if open && !c.open {
+		s.releaseStale()
+	}
+	c.open = open
 }

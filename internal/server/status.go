@@ -51,6 +51,8 @@ type Status struct {
 	Level   state.Level
 	Last    raft.Index
 	Members []swim.Member
+	// Obstacle says what a recovery waits for, or that this server has missed one.
+	Obstacle string
 }
 
 // Status returns what was true after the last event. It may be called from any
@@ -79,7 +81,7 @@ func (s *Server) publishStatus(now time.Duration) {
 	if n.LeaderSince = now; old != nil && old.Leader == leader && old.Term == n.Term {
 		n.LeaderSince = old.LeaderSince
 	}
-	n.Identity = s.identity()
+	n.Identity, n.Obstacle = s.identity(), s.obstacle()
 	configured := old != nil && old.ConfigIndex == n.ConfigIndex && old.configTerm == n.configTerm && n.ConfigIndex > 0
 	if configured {
 		n.Config = old.Config
@@ -110,7 +112,8 @@ func (s *Server) publishStatus(now time.Duration) {
 func (s *Server) describedBy(st *Status) bool {
 	return st.Applied == s.machine.View.Index && st.Commit == s.raft.Committed() && st.Last == s.raft.LastIndex() &&
 		st.Term == s.raft.Term() && st.Role == s.raft.Role() && st.Leader == s.raft.Leader() &&
-		st.ConfigIndex == s.raft.ConfigIndex() && st.configTerm == s.raft.ConfigTerm() && !s.membersChanged
+		st.ConfigIndex == s.raft.ConfigIndex() && st.configTerm == s.raft.ConfigTerm() && !s.membersChanged &&
+		st.Obstacle == s.obstacle()
 }
 
 // Check returns an error that names a broken invariant of Raft, or nil. It reads the

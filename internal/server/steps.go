@@ -9,6 +9,7 @@ var (
 	losesForward     = steps.New("server: loses a forwarded request with its connection")
 	failsRound       = steps.New("server: a round of reads fails")
 	delaysRead       = steps.New("server: a read waits until the state is new enough")
+	holdsStaleRead   = steps.New("server: a stale read waits until the state has a known age")
 	expiresRead      = steps.New("server: a read waits for too long")
 	givesUpFounding  = steps.New("server: gives up founding a cluster")
 	awaitsAdmission  = steps.New("server: waits until a cluster takes it in")

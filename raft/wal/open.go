@@ -54,14 +54,7 @@ func (w *WAL) openEmpty(l listing) (*WAL, raft.Stored, error) {
 // repairs what is on the disk.
 func (w *WAL) openExisting(l listing) (*WAL, raft.Stored, error) {
 	r := &replay{disk: w.disk}
-	if err := r.readHeaders(l.segments); err != nil {
-		return nil, raft.Stored{}, err
-	}
-	e, err := r.readSegments()
-	if err != nil {
-		return nil, raft.Stored{}, err
-	}
-	meta, err := r.chooseSnapshot(l.snapshots)
+	e, meta, err := r.readAll(l)
 	if err != nil {
 		return nil, raft.Stored{}, err
 	}

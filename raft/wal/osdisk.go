@@ -12,6 +12,7 @@ import (
 type Directory struct {
 	root *os.Root // names cannot lead out of it
 	dir  *os.File // to sync and to lock
+	mode int      // os.O_RDWR or os.O_RDONLY
 }
 
 var _ Disk = (*Directory)(nil)
@@ -36,8 +37,11 @@ func OSDisk(path string) (*Directory, error) {
 		dir.Close()
 		return nil, fmt.Errorf("another process may be using the directory: %w", err)
 	}
-	return &Directory{root: root, dir: dir}, nil
+	return &Directory{root: root, dir: dir, mode: os.O_RDWR}, nil
 }
+
+// ReadOnly makes Open open files only for reading, which is enough for [Inspect].
+func (d *Directory) ReadOnly() { d.mode = os.O_RDONLY }
 
 // makeDir creates the directory, if it does not exist, and makes its name
 // durable.
@@ -68,7 +72,7 @@ func (d *Directory) Create(name string) (File, error) {
 }
 
 // Open opens an existing file for reading and writing.
-func (d *Directory) Open(name string) (File, error) { return d.open(name, os.O_RDWR) }
+func (d *Directory) Open(name string) (File, error) { return d.open(name, d.mode) }
 
 func (d *Directory) open(name string, flag int) (File, error) {
 	if filepath.Base(name) != name {

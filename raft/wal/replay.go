@@ -293,3 +293,14 @@ func (r *replay) chooseSnapshot(have []position) (raft.SnapshotMeta, error) {
 	}
 	return meta, err
 }
+
+// readAll reads all segments, and returns the end of the log and its snapshot.
+func (r *replay) readAll(l listing) (e end, meta raft.SnapshotMeta, err error) {
+	if err = r.readHeaders(l.segments); err == nil {
+		e, err = r.readSegments()
+	}
+	if err == nil {
+		meta, err = r.chooseSnapshot(l.snapshots)
+	}
+	return e, meta, err
+}

@@ -14,7 +14,7 @@ import (
 // of package raft. The simulated driver of gossip keeps nobody out.
 var rare = []string{
 	"raft: is sent a snapshot of committed entries", "raft: is sent a snapshot of entries that it has",
-	"raft: ignores %s of cluster %x", "raft: ignores a second leader %s",
+	"raft: ignores %s of cluster %x", "raft: begins epoch %v after index %d", "raft: stops: %s",
 	"swim: keeps newcomers out of the group",
 	"swim: %s failed at incarnation %d, says %s", "swim: %s is forgotten, %v since %v",
 	"wal: drops a snapshot that a newer one has overtaken",

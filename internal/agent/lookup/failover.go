@@ -9,6 +9,7 @@ import (
 
 	"praetor/api"
 	"praetor/catalog"
+	"praetor/internal/state"
 )
 
 const (
@@ -58,8 +59,12 @@ func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewh
 
 // selected returns the instances in another datacenter that a query selects.
 func (s *Source) selected(ctx context.Context, dc string, q *catalog.ServiceQuery) ([]catalog.Instance, error) {
+	maxStale, bounded := state.MaxStale(ctx)
+	if !bounded || maxStale > failoverStale {
+		maxStale = failoverStale
+	}
 	var found []api.ServiceEntry
-	if err := s.get(ctx, "/v1/health/service/"+q.Service, narrowed(dc, q), &found); err != nil {
+	if err := s.get(ctx, "/v1/health/service/"+q.Service, narrowed(remoteRead(dc, maxStale), q), &found); err != nil {
 		return nil, err
 	}
 	var selected []catalog.Instance
@@ -71,10 +76,9 @@ func (s *Source) selected(ctx context.Context, dc string, q *catalog.ServiceQuer
 	return selected, nil
 }
 
-// narrowed returns the parameters that leave out, over there, most of what the query
+// narrowed adds to v the parameters that leave out, over there, most of what the query
 // does not select.
-func narrowed(dc string, q *catalog.ServiceQuery) url.Values {
-	v := url.Values{"dc": {dc}, "max_stale": {failoverStale.String()}}
+func narrowed(v url.Values, q *catalog.ServiceQuery) url.Values {
 	if q.OnlyPassing && len(q.IgnoreCheckIDs) == 0 {
 		v.Set("passing", "")
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 	"sync"
@@ -13,13 +14,14 @@ import (
 	"praetor/api"
 	"praetor/catalog"
 	"praetor/dns"
+	"praetor/internal/state"
 )
 
-// Config says how a Source asks other datacenters.
+// Config says how a Source reads the catalogs.
 type Config struct {
 	Datacenter string // the agent's own
-	// MaxStale lets any server there answer whose state is not older. 0: only the
-	// leader there answers.
+	// MaxStale lets any server respond whose state is not older, in every
+	// datacenter. With 0, a leader confirms each read.
 	MaxStale time.Duration
 	// Cache keeps the answers about nodes and services, and a blocking query keeps
 	// them fresh. MaxAge is how old an answer may become when that fails. 0: any age.
@@ -45,10 +47,28 @@ func New(cfg Config, own dns.Source, api http.Handler) *Source {
 // isOwn reports whether dc is the agent's own datacenter.
 func (s *Source) isOwn(dc string) bool { return strings.EqualFold(dc, s.cfg.Datacenter) }
 
+// bounded returns the context for a lookup in the agent's own datacenter.
+func (s *Source) bounded(ctx context.Context) context.Context {
+	return state.WithMaxStale(ctx, s.cfg.MaxStale)
+}
+
+// ByAddress returns the nodes and services with that address.
+func (s *Source) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
+	return s.Source.ByAddress(s.bounded(ctx), dc, ip)
+}
+
+// remoteRead returns the parameters of a read in another datacenter.
+func remoteRead(dc string, maxStale time.Duration) url.Values {
+	if maxStale == 0 {
+		return url.Values{"dc": {dc}, "leader": {""}} // overrides discovery_max_stale there
+	}
+	return url.Values{"dc": {dc}, "max_stale": {maxStale.String()}}
+}
+
 // Node returns the node with that name, or nil if there is none.
 func (s *Source) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
 	if s.isOwn(dc) {
-		return s.Source.Node(ctx, dc, name)
+		return s.Source.Node(s.bounded(ctx), dc, name)
 	}
 	var found api.NodeServices
 	if err := s.ask(ctx, dc, "/v1/catalog/node/"+name, &found); err != nil {
@@ -63,7 +83,7 @@ func (s *Source) Node(ctx context.Context, dc, name string) (*catalog.Node, erro
 // Service returns all instances of the service, healthy or not.
 func (s *Source) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
 	if s.isOwn(dc) {
-		return s.Source.Service(ctx, dc, name)
+		return s.Source.Service(s.bounded(ctx), dc, name)
 	}
 	var found []api.ServiceEntry
 	if err := s.ask(ctx, dc, "/v1/health/service/"+name, &found); err != nil {
@@ -78,7 +98,7 @@ func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, who
 	if s.isOwn(dc) {
 		if leave, ok := s.places.enter(name + ".query"); ok { // it may fail over
 			defer leave()
-			return s.Source.Query(ctx, rng, dc, name, who)
+			return s.Source.Query(s.bounded(ctx), rng, dc, name, who)
 		}
 		return nil, errBusy
 	}
@@ -107,10 +127,7 @@ func (s *Source) ask(ctx context.Context, dc, path string, answer any) error {
 		return errBusy
 	}
 	defer leave()
-	q := url.Values{"dc": {dc}}
-	if s.cfg.MaxStale > 0 {
-		q.Set("max_stale", s.cfg.MaxStale.String())
-	}
+	q := remoteRead(dc, s.cfg.MaxStale)
 	if s.cfg.Cache {
 		q.Set("cached", "")
 	}

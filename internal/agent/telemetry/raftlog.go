@@ -34,6 +34,8 @@ func (s *RaftLog) Tell(e server.TraceEvent) {
 	shape := numbers.ReplaceAllString(e.What, " ")
 	if e.Gossip != nil {
 		level = slog.LevelDebug
+	} else if e.Warn {
+		level = slog.LevelWarn
 	} else if shape == s.last {
 		level = slog.LevelDebug
 	} else {
@@ -43,5 +45,10 @@ func (s *RaftLog) Tell(e server.TraceEvent) {
 	if e.Term > 0 {
 		attrs = append(attrs, slog.Uint64("term", uint64(e.Term)))
 	}
-	s.log.LogAttrs(context.Background(), level, uuidInText.ReplaceAllStringFunc(e.What, s.name), attrs...)
+	s.log.LogAttrs(context.Background(), level, WithNames(e.What, s.name), attrs...)
+}
+
+// WithNames replaces the node IDs in a text by the nodes' names.
+func WithNames(text string, name func(id string) string) string {
+	return uuidInText.ReplaceAllStringFunc(text, name)
 }

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
+	"time"
 
 	"praetor/catalog"
 	"praetor/internal/acl"
@@ -28,6 +29,9 @@ const (
 	pathQuery      = "/internal/query"       // GET the result of a prepared query, for DNS
 	pathAddress    = "/internal/address/"    // GET the nodes at an address, for DNS
 )
+
+// headerMaxStale carries the bound of state.WithMaxStale. Older releases ignore it.
+const headerMaxStale = "X-Praetor-Max-Stale"
 
 // Handler answers forwarded requests. It passes those of users to the HTTP API,
 // and answers those of the agents themselves.
@@ -78,6 +82,9 @@ func Handler(users http.Handler, own Cluster, datacenter string, random entropy.
 		if strings.HasPrefix(r.URL.Path, "/v1/") {
 			users.ServeHTTP(w, r)
 			return
+		}
+		if age, err := time.ParseDuration(r.Header.Get(headerMaxStale)); err == nil {
+			r = r.WithContext(state.WithMaxStale(r.Context(), age))
 		}
 		routes.ServeHTTP(w, r)
 	})

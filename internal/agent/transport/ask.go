@@ -32,6 +32,9 @@ func (r *Servers) fetch(ctx context.Context, method, path string, body []byte) (
 		return nil, err
 	}
 	access.From(ctx).AddTo(req.Header)
+	if age, ok := state.MaxStale(ctx); ok {
+		req.Header.Set(headerMaxStale, age.String())
+	}
 	resp, err := r.RoundTrip(req)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,96 @@
+package agent
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io/fs"
+	"time"
+
+	"praetor/internal/server"
+	"praetor/raft"
+	"praetor/raft/wal"
+)
+
+// fileMark, beside the log, holds a server.Mark. It is only a hint: if it is missing,
+// torn or from another log, the server waits for a leader before it serves reads.
+// The numbers are big-endian, and the time is when the state was current.
+//
+//	| format u8 = 1 | cluster u64 | index u64 | term u64 | Unix nanoseconds u64 | CRC-32 |
+const (
+	fileMark   = "committed"
+	markFormat = 1
+	markSize   = 37
+)
+
+// markInterval is how often a new mark is stored. Writes do not wait for it.
+const markInterval = 500 * time.Millisecond
+
+func encodeMark(m server.Mark, now time.Time) []byte {
+	b := []byte{markFormat}
+	for _, v := range []uint64{uint64(m.Cluster), uint64(m.Index), uint64(m.Term), uint64(now.Add(-m.Age).UnixNano())} {
+		b = binary.BigEndian.AppendUint64(b, v)
+	}
+	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+}
+
+// decodeMark returns the zero Mark unless b is valid.
+func decodeMark(b []byte, now time.Time) server.Mark {
+	if len(b) != markSize || b[0] != markFormat || crc32.ChecksumIEEE(b[:markSize-4]) != binary.BigEndian.Uint32(b[markSize-4:]) {
+		return server.Mark{}
+	}
+	field := func(i int) uint64 { return binary.BigEndian.Uint64(b[1+8*i:]) }
+	return server.Mark{
+		Cluster:  raft.ClusterID(field(0)),
+		Position: raft.Position{Index: raft.Index(field(1)), Term: raft.Term(field(2))},
+		Age:      now.Sub(time.Unix(0, int64(field(3)))),
+	}
+}
+
+func readMark(d wal.Disk) server.Mark {
+	f, err := d.Open(fileMark)
+	if err != nil {
+		return server.Mark{}
+	}
+	defer f.Close()
+	b := make([]byte, markSize)
+	n, _ := f.ReadAt(b, 0) // decodeMark rejects a short read
+	return decodeMark(b[:n], time.Now())
+}
+
+func writeMark(d wal.Disk, m server.Mark) error {
+	f, err := d.Open(fileMark)
+	if errors.Is(err, fs.ErrNotExist) {
+		if f, err = d.Create(fileMark); err == nil {
+			defer d.SyncDir() // if this fails, the hint may be lost
+		}
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(encodeMark(m, time.Now()), 0)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// storeMarks stores the server's mark whenever it has advanced, and once more when ctx ends.
+func (a *Agent) storeMarks(ctx context.Context) {
+	var stored raft.Position
+	ticker := time.NewTicker(markInterval)
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+		}
+		m := a.driver.server.Mark(a.driver.Now())
+		if m.Index <= stored.Index {
+			continue
+		}
+		if err := writeMark(a.data.log.Disk, m); err != nil {
+			a.log.Debug("log: cannot store the commit index", "error", err)
+			continue
+		}
+		stored = m.Position
+	}
+}

@@ -1,0 +1,316 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"praetor/internal/roster"
+	"praetor/internal/wire"
+	"praetor/raft"
+)
+
+// Recovery is an operator's request to continue with the given servers, because a
+// majority of the cluster is lost. Operators make it under stress, often on several
+// servers or on the wrong one. So the server first surveys all others that it knows
+// from its log, from the request and from gossip:
+//
+//	a report shows          the server
+//	a leader                drops the request and follows that leader
+//	a newer log             waits, and says where to recover instead
+//	an equal log, and the   waits if the other server has the lower ID
+//	  same request
+//	nothing of these        calls raft.Recover
+//
+// So of all servers that can reach each other at most one recovers, and it has the
+// newest log. Package raft keeps apart the histories of those that cannot.
+type Recovery struct {
+	Members raft.Configuration
+	Unix    int64 // the wall clock, which orders recoveries
+}
+
+func (r *Recovery) peers() []raft.Peer {
+	if r == nil {
+		return nil
+	}
+	return slices.Concat(r.Members.Voters, r.Members.Learners)
+}
+
+// RecoveryOutcome says how a Recovery has ended.
+type RecoveryOutcome uint8
+
+const (
+	RecoveryApplied RecoveryOutcome = iota + 1 // this server or another one has begun a new epoch
+	RecoveryIgnored                            // the cluster did not need it
+)
+
+// A Report describes a server's log. A server that wants to recover sends its own
+// to all others, and each responds with theirs. Older releases skip it.
+type Report struct {
+	Cluster    raft.ClusterID
+	Term       raft.Term
+	Last       raft.Position
+	Recovering bool // the sender wants to recover, and asks for the receiver's report
+	HasLeader  bool
+	Newcomer   bool // it has lost its log, and cannot vote
+}
+
+func (p *Report) append(dst []byte) []byte {
+	for _, v := range []uint64{uint64(p.Cluster), uint64(p.Term), uint64(p.Last.Index), uint64(p.Last.Term)} {
+		dst = wire.AppendUvarint(dst, v)
+	}
+	return wire.AppendBool(wire.AppendBool(wire.AppendBool(dst, p.Recovering), p.HasLeader), p.Newcomer)
+}
+
+func readReport(r *wire.Reader) *Report {
+	return &Report{
+		Cluster: raft.ClusterID(r.Uvarint()), Term: raft.Term(r.Uvarint()),
+		Last:       raft.Position{Index: raft.Index(r.Uvarint()), Term: raft.Term(r.Uvarint())},
+		Recovering: r.Bool(), HasLeader: r.Bool(), Newcomer: r.Bool(),
+	}
+}
+
+// recovery is the state of a survey.
+type recovery struct {
+	epoch      raft.Epoch // of the log at the start
+	reports    map[raft.NodeID]report
+	nextSurvey time.Duration
+	since      time.Duration // when there was last an obstacle
+	obstacle   string
+	applied    bool // raft.Recover was called, and its entry is not committed yet
+}
+
+type report struct {
+	Report
+	at time.Duration
+}
+
+const (
+	surveyInterval = 200 * time.Millisecond
+	// stragglerWait is how long a recovery waits for a silent server that the
+	// operator has listed or that is alive in gossip.
+	stragglerWait = 10 * time.Second
+)
+
+// leaderWait is how long a server that has just started gives the others to
+// respond and to elect a leader.
+func (s *Server) leaderWait() time.Duration { return 4 * s.electionTimeout() }
+
+func (s *Server) beginRecovery(now time.Duration) {
+	if s.cfg.Recovery != nil {
+		s.recovery = &recovery{epoch: s.raft.Epoch(), reports: map[raft.NodeID]report{}, nextSurvey: now, since: now}
+	}
+}
+
+// surveying reports whether this server may yet call raft.Recover.
+func (s *Server) surveying() bool {
+	return s.recovery != nil && !s.recovery.applied && s.cfg.Recovery.Members.IsVoter(s.cfg.ID)
+}
+
+func (s *Server) report() PeerBody {
+	return PeerBody{Report: &Report{
+		Cluster: s.identity().Cluster, Term: s.raft.Term(), Last: s.raft.Last(),
+		Recovering: s.surveying(), HasLeader: s.raft.Leader() != "", Newcomer: s.raft.Newcomer(),
+	}}
+}
+
+func (s *Server) receiveReport(now time.Duration, from raft.NodeID, p *Report) {
+	if s.surveying() {
+		if p.Cluster != s.raft.Cluster() { // it has nothing of this cluster
+			p = &Report{Newcomer: true}
+		}
+		s.recovery.reports[from] = report{*p, now}
+	} else if p.Recovering {
+		s.send(from, s.report())
+	}
+}
+
+// runRecovery repeats the survey until the recovery has ended.
+func (s *Server) runRecovery(now time.Duration) {
+	r := s.recovery
+	if r == nil || now < r.nextSurvey {
+		return
+	}
+	r.nextSurvey = now + surveyInterval
+	switch {
+	case r.applied && s.machine.View.Term < uint64(s.raft.Epoch().FirstTerm()):
+		return // the request must outlive a crash until then
+	case r.applied:
+		s.endRecovery(RecoveryApplied)
+		return
+	case s.raft.Leader() != "" || !s.surveying():
+		s.dropRecovery(now, s.raft.Term())
+		return
+	}
+	others := s.surveyed()
+	for _, id := range others {
+		if p := r.reports[id]; p.HasLeader {
+			s.dropRecovery(now, p.Term)
+			return
+		}
+		s.send(id, s.report())
+	}
+	if now > r.since { // the first survey has no responses yet
+		s.decideRecovery(now, others)
+	}
+}
+
+// surveyed returns the other servers that may have a log of this cluster, sorted.
+func (s *Server) surveyed() (ids []raft.NodeID) {
+	c := s.raft.Config()
+	for _, p := range slices.Concat(c.Voters, c.Learners, c.Outgoing, s.cfg.Recovery.peers()) {
+		ids = append(ids, p.ID)
+	}
+	for _, m := range s.Pool.Members() {
+		if a := roster.AgentOf(m); a.Server && a.Cluster == s.raft.Cluster() {
+			ids = append(ids, raft.NodeID(m.ID))
+		}
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id raft.NodeID) bool {
+		m, known := s.memberOf(id)
+		return id == s.cfg.ID || known && m.State.Gone()
+	})
+}
+
+// decideRecovery calls raft.Recover once there has been no obstacle for a while.
+func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
+	r, members := s.recovery, s.survivors()
+	obstacle := s.recoveryObstacle(now, others, members)
+	if obstacle != "" {
+		if obstacle != r.obstacle {
+			s.warn(now, "recovery: %s", obstacle)
+		}
+		r.obstacle, r.since = obstacle, now
+		return
+	}
+	r.obstacle = ""
+	wait, seen := s.leaderWait(), s.gossipEpoch
+	for _, id := range others {
+		p, responded := r.reports[id]
+		if !responded && (members.IsVoter(id) || s.isLive(id)) {
+			wait = max(wait, stragglerWait)
+		}
+		seen = max(seen, p.Term.Epoch())
+	}
+	if now-r.since < wait {
+		return
+	}
+	if old := s.raft.Config(); sameVoters(members, old) && !old.Joint() && !s.raft.Newcomer() && !s.missedRecovery() && seen <= s.raft.Epoch() {
+		s.warn(now, "recovery: not needed, because these servers are the voters already")
+		s.endRecovery(RecoveryIgnored)
+	} else if err := s.raft.Recover(now, members, s.raft.NextEpoch(seen, s.cfg.Recovery.Unix)); err != nil {
+		s.out.Fatal = err
+	} else {
+		r.applied = true
+		s.warn(now, "recovery: continues after index %d in epoch %v with %v; before: %v", s.raft.LastIndex()-1, s.raft.Epoch(), members, old)
+	}
+}
+
+// survivors returns the requested configuration. Servers that have lost their log
+// cannot vote, so they begin as learners.
+func (s *Server) survivors() raft.Configuration {
+	c := s.cfg.Recovery.Members.Clone()
+	for _, p := range s.cfg.Recovery.Members.Voters {
+		if s.recovery.reports[p.ID].Newcomer {
+			remove(&c.Voters, p.ID)
+			c.Learners = append(c.Learners, p)
+		}
+	}
+	return c
+}
+
+// recoveryObstacle says why this server must not recover now, or returns "". A
+// newer log remains an obstacle when its server stops, since the operator may
+// have stopped it to recover there.
+func (s *Server) recoveryObstacle(now time.Duration, others []raft.NodeID, members raft.Configuration) string {
+	present := 1
+	for _, id := range others {
+		p, responded := s.recovery.reports[id]
+		name, order := s.nameOf(id), p.Last.Compare(s.raft.Last())
+		recovering := p.Recovering && now-p.at < s.leaderWait()
+		switch {
+		case recovering && (order > 0 || order == 0 && id < s.cfg.ID):
+			return fmt.Sprintf("waits for %s, which was asked to recover too and whose log is at least as new", name)
+		case order > 0:
+			return fmt.Sprintf("refused, because %s has a newer log (%v; this server has %v) and acknowledged writes could be lost. Recover on %[1]s instead, and this server will follow it. To give up those writes, stop %[1]s and restart this server",
+				name, p.Last, s.raft.Last())
+		case members.IsVoter(id) && (responded || s.isLive(id)):
+			present++
+		}
+	}
+	if s.gossipEpoch > s.raft.Epoch() {
+		return fmt.Sprintf("refused, because the cluster was already recovered (epoch %v) and this server lacks what was written since. Start %s; if it is lost too, run 'praetor force-leave' for it",
+			s.gossipEpoch, strings.Join(s.recovered(), ", "))
+	}
+	if need := len(members.Voters)/2 + 1; present < need {
+		return fmt.Sprintf("waits for %d of the %d listed voters to be running", need, len(members.Voters))
+	}
+	return ""
+}
+
+func (s *Server) isLive(id raft.NodeID) bool {
+	m, known := s.memberOf(id)
+	return known && m.State.Live()
+}
+
+// dropRecovery ends a recovery that this server does not perform. term is the leader's.
+func (s *Server) dropRecovery(now time.Duration, term raft.Term) {
+	if term.Epoch() > s.recovery.epoch {
+		s.warn(now, "recovery: another server has recovered the cluster (epoch %v); this server joins it", term.Epoch())
+		s.endRecovery(RecoveryApplied)
+		return
+	}
+	s.warn(now, "recovery: not needed on this server, because the cluster has a leader or this server is to have no vote; nothing was changed")
+	s.endRecovery(RecoveryIgnored)
+}
+
+func (s *Server) endRecovery(outcome RecoveryOutcome) { s.recovery, s.out.Recovery = nil, outcome }
+
+// noteEpochs updates gossipEpoch. A failed server counts: its history is still the
+// newest one.
+func (s *Server) noteEpochs() {
+	s.gossipEpoch = 0
+	for _, m := range s.Pool.Members() {
+		if a := roster.AgentOf(m); a.Server && a.Cluster == s.raft.Cluster() && !m.State.Gone() {
+			s.gossipEpoch = max(s.gossipEpoch, a.Epoch)
+		}
+	}
+}
+
+// recovered returns the names of the servers that have gossipEpoch.
+func (s *Server) recovered() (names []string) {
+	for _, m := range s.Pool.Members() {
+		if a := roster.AgentOf(m); a.Cluster == s.raft.Cluster() && a.Epoch == s.gossipEpoch && !m.State.Gone() {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// missedRecovery reports whether this server knows of a later epoch than its log has.
+// Gossip tells of it even if the server port is blocked. Unlike Raft's fence, that is
+// not durable, because any member of the gossip pool could claim it.
+func (s *Server) missedRecovery() bool { return s.raft.Fenced() || s.gossipEpoch > s.raft.Epoch() }
+
+// holdBack keeps this server from leading while another one should.
+func (s *Server) holdBack(now time.Duration) {
+	missed := s.missedRecovery()
+	s.raft.Abstain(missed || s.surveying() || s.loading.task != nil && s.loading.task != s.reading)
+	if missed {
+		s.raft.StepDown(now)
+	}
+}
+
+// obstacle returns Status.Obstacle.
+func (s *Server) obstacle() string {
+	switch {
+	case s.surveying() && s.recovery.obstacle != "":
+		return "recovery: " + s.recovery.obstacle
+	case s.missedRecovery():
+		return fmt.Sprintf("the cluster was recovered without this server (epoch %v); start the recovered servers, and check that they can reach this one",
+			max(s.gossipEpoch, s.raft.Term().Epoch()))
+	}
+	return ""
+}
