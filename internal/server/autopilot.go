@@ -129,9 +129,9 @@ func (s *Server) promotable(h Health, sh ServerHealth) bool {
 // this is true:
 //
 //   - CleanupDeadServers is on.
-//   - Another server has replaced it: there are more voters than when it
-//     failed, or another voter has its address. Or this leader has seen it dead
-//     for deadServerTimeout.
+//   - Another server has replaced it: the voters have a surplus, or another
+//     voter has its address. Or this leader has seen it dead for
+//     deadServerTimeout.
 //   - At least MinQuorum voters are healthy. This does not matter for a
 //     learner.
 func (s *Server) whyRemove(now time.Duration, h Health, sh ServerHealth) string {
@@ -143,12 +143,40 @@ func (s *Server) whyRemove(now time.Duration, h Health, sh ServerHealth) string 
 		return "is no server any more"
 	}
 	c, w := s.machine.View.AutopilotConfig(), s.duties.watched[sh.ID]
-	replaced := sh.Voter && h.voters() > w.among || h.isReplaced(sh)
+	replaced := sh.Voter && s.hasSurplus(h) || h.isReplaced(sh)
 	due := w.dead > 0 && (replaced || now-w.dead >= deadServerTimeout)
 	if c.CleanupDeadServers && due && (!sh.Voter || uint64(h.healthyVoters()) >= c.MinQuorum) {
 		return "has failed"
 	}
 	return ""
+}
+
+// hasSurplus reports whether the cluster would tolerate more failures without
+// its dead voters: the quorum would be smaller, and at least three voters would
+// remain. The rule needs no history, so it holds across leader changes, and
+// whether the replacement joins before or after the old server dies.
+//
+//	voters  dead  quorum  without them
+//	   3      1     2     too few remain
+//	   4      1     3     2: remove
+//	   5      1     3     3: keep, it may be rebooting
+//	   5      2     3     2: remove
+//	   6      1     4     3: remove
+//
+// An odd number of voters that equals Expect is the size that the operator
+// chose, so none of them is a replacement. Five servers stay five while a zone
+// with two of them reboots.
+func (s *Server) hasSurplus(h Health) bool {
+	voters, live := h.voters(), 0
+	if voters%2 == 1 && voters == s.cfg.Expect {
+		return false
+	}
+	for _, sh := range h.Servers {
+		if sh.Voter && s.duties.watched[sh.ID].dead == 0 {
+			live++
+		}
+	}
+	return live >= 3 && live/2 < voters/2
 }
 
 // stepByGossip returns the next configuration that gossip asks for, and

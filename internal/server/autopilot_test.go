@@ -2,11 +2,13 @@ package server
 
 import (
 	"net/netip"
-	"praetor/internal/state"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"praetor/internal/state"
 )
 
 // set gives the group another autopilot configuration.
@@ -129,6 +131,56 @@ func TestOneNewServerTakesOnePlace(t *testing.T) {
 	g.step(5 * time.Second)
 	if c := l.raft.Config(); len(c.Voters) != 5 {
 		t.Errorf("the configuration is %v", c)
+	}
+}
+
+func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
+	for name, c := range map[string]struct {
+		founders, added, dead int
+		leaderDies            bool // it is one of the dead
+		newLeader             bool // a live server takes over before the deaths are known
+		settings              func(*state.AutopilotConfig)
+		want                  int
+	}{
+		"one replacement":        {founders: 3, added: 1, dead: 1, want: 3},
+		"the leader is replaced": {founders: 3, added: 1, dead: 1, leaderDies: true, want: 3},
+		"the leader changes":     {founders: 3, added: 1, dead: 1, newLeader: true, want: 3},
+		"two replacements":       {founders: 3, added: 2, dead: 2, leaderDies: true, want: 3},
+		"one of five replaced":   {founders: 5, added: 1, dead: 1, want: 5},
+		"two of five replaced":   {founders: 5, added: 2, dead: 2, want: 5},
+		"one of three reboots":   {founders: 3, dead: 1, want: 3},
+		"one of five reboots":    {founders: 3, added: 2, dead: 1, want: 5},
+		"two of five reboot":     {founders: 5, dead: 2, want: 5},
+		"cleanup is off":         {founders: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }},
+		"MinQuorum forbids it":   {founders: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.MinQuorum = 4 }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newGroup(t, c.founders, expecting(c.founders))
+			l := g.leader()
+			if c.settings != nil {
+				g.set(c.settings)
+			}
+			for i := range c.added {
+				g.votes(g.join(c.founders+i), true, 15*time.Second)
+			}
+			g.step(time.Second)
+			old := slices.DeleteFunc(slices.Clone(g.nodes[:c.founders]), func(n *node) bool { return n == l })
+			if c.leaderDies {
+				old = slices.Insert(old, 0, l)
+			}
+			for _, n := range old[:c.dead] {
+				n.up = false
+			}
+			if c.newLeader {
+				if err := l.raft.Transfer(g.now, g.nodes[c.founders].cfg.ID); err != nil {
+					t.Fatal(err)
+				}
+			}
+			g.step(time.Minute)
+			if got := g.leader().raft.Config(); len(got.Voters) != c.want {
+				t.Errorf("the configuration is %v, want %d voters", got, c.want)
+			}
+		})
 	}
 }
 

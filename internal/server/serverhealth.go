@@ -60,7 +60,7 @@ func (h Health) healthyVoters() (n int) {
 
 // isReplaced reports whether another voter has the address of a dead server. Then
 // its machine was set up anew, under another ID, and the dead server will never
-// come back. A leader that was elected later cannot tell in any other way.
+// come back.
 func (h Health) isReplaced(dead ServerHealth) bool {
 	return slices.ContainsFunc(h.Servers, func(o ServerHealth) bool {
 		return o.Voter && o.ID != dead.ID && o.Address == dead.Address
@@ -72,7 +72,6 @@ type watched struct {
 	healthy bool
 	since   time.Duration // of the last change of healthy
 	dead    time.Duration // since when it has been dead at every look; 0: it is not dead
-	among   int           // the number of voters when it died
 }
 
 // health reports on every server of the configuration, and records since when
@@ -100,7 +99,7 @@ func (s *Server) health(now time.Duration) Health {
 			}
 		}
 		sh.Healthy = sh.Leader || filled && s.isHealthy(sh, s.raft.Committed())
-		sh.StableFor = now - s.watch(now, sh, len(c.Voters)).since
+		sh.StableFor = now - s.watch(now, sh).since
 		h.Healthy = h.Healthy && sh.Healthy
 		h.Servers = append(h.Servers, sh)
 	}
@@ -122,7 +121,7 @@ func (s *Server) isHealthy(h ServerHealth, committed raft.Index) bool {
 // watch records the health of a server. A server counts as dead only if both
 // gossip and Raft have lost it: one that gossip has lost, but that answers its
 // leader, still counts for the quorum.
-func (s *Server) watch(now time.Duration, h ServerHealth, voters int) *watched {
+func (s *Server) watch(now time.Duration, h ServerHealth) *watched {
 	w := s.duties.watched[h.ID]
 	if w == nil {
 		w = &watched{healthy: h.Healthy, since: now}
@@ -138,7 +137,7 @@ func (s *Server) watch(now time.Duration, h ServerHealth, voters int) *watched {
 	case !dead:
 		w.dead = 0
 	case w.dead == 0:
-		w.dead, w.among = max(now, 1), voters
+		w.dead = max(now, 1)
 	}
 	return w
 }

@@ -14,6 +14,8 @@ var (
 		"A leader takes only such a server out of the configuration as gossip has given up or as has left.")
 	ruleCanAct = NewRule("who is left can act", "thesis 4.1",
 		"A leader changes the voters only if a majority of those that are left answers, since it uses the new configuration at once.")
+	ruleSurplus = NewRule("a surplus voter that is dead is removed", "praetor, voters",
+		"With an even number of voters, four or more, a dead one only enlarges the quorum. The leader removes it, so that the others tolerate one more failure.")
 )
 
 // voters compares the configuration of Raft with what gossip says of the same
@@ -73,6 +75,24 @@ func (c *voters) canAct(a Agent, old raft.Configuration, st *server.Status) {
 	}
 	c.Fail(ruleCanAct, on(a.Host()),
 		"%s makes the voters %s at index %d, and too few of them have answered for %v", a.Host().Name(), st.Config, st.ConfigIndex, boundAnswer)
+}
+
+// Quiet checks that no leader keeps a dead voter that only enlarges its quorum.
+func (c *voters) Quiet() {
+	for _, a := range servers(c) {
+		st, settings := a.Server().Status(), a.Server().View().AutopilotConfig()
+		var dead []string
+		for _, v := range st.Config.Voters {
+			if h := hostWith(c, v.ID); h != nil && h.Agent() == nil {
+				dead = append(dead, h.Name())
+			}
+		}
+		n := len(st.Config.Voters)
+		removable := settings.CleanupDeadServers && uint64(n-len(dead)) >= max(3, settings.MinQuorum)
+		if st.Leading && n%2 == 0 && len(dead) > 0 && removable && !c.Early(ruleSurplus, boundRejoin) {
+			c.Fail(ruleSurplus, append(on(a.Host()), dead...), "%s keeps %d voters, of which %v are down", a.Host().Name(), n, dead)
+		}
+	}
 }
 
 // boundAnswer is how long ago a voter that is counted on may have answered: some
