@@ -136,7 +136,9 @@ func (d *dataDir) nodeID(configured string, server bool, random entropy.Source) 
 			return "", fmt.Errorf("node ID: %s holds %q, which is not a UUID; restore the file (the other agents know the ID: praetor members -detailed), or wipe the data directory to become a new node", d.file("node-id"), id)
 		}
 		return id, nil
-	case server && d.hasLog() && (id == "" || id != strings.TrimSpace(string(kept))):
+	case err == nil && id == strings.TrimSpace(string(kept)):
+		return id, nil
+	case server && d.hasLog():
 		return "", fmt.Errorf("node ID: the log in %s was written under another ID than %s says; restore that file (the other agents know the ID: praetor members -detailed), or wipe the data directory to become a new node", d.file("raft"), d.file("node-id"))
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("node ID: %w", err)

@@ -3,7 +3,9 @@
 package durable
 
 import (
+	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -15,6 +17,9 @@ type File struct {
 	Data []byte
 }
 
+// fileMode lets only the owner read a file, because some contain secrets.
+const fileMode = 0o600
+
 // syncAtOnce is how many files are written at the same time.
 const syncAtOnce = 16
 
@@ -24,21 +29,32 @@ func Replace(path string, b []byte) error { return ReplaceAll(File{path, b}) }
 // ReplaceAll replaces several files and makes them durable. They appear in
 // order, so after a crash there may be only the first few. All are written at
 // the same time, which takes about as long as one.
+//
+// A file that already has the content is only synced. That needs no free space,
+// so an agent can restart on a full disk.
 func ReplaceAll(files ...File) error {
+	unchanged := make([]bool, len(files))
 	errs := make([]error, len(files))
 	places := make(chan struct{}, syncAtOnce)
 	var writing sync.WaitGroup
 	for i, f := range files {
 		places <- struct{}{}
-		writing.Go(func() { errs[i] = writeFile(f.Path+".tmp", f.Data); <-places })
+		writing.Go(func() {
+			if unchanged[i] = syncIfSame(f); !unchanged[i] {
+				errs[i] = writeFile(f.Path+".tmp", f.Data)
+			}
+			<-places
+		})
 	}
 	writing.Wait()
 	err := errors.Join(errs...)
 	dirs := map[string]bool{}
-	for _, f := range files {
+	for i, f := range files {
 		if err == nil {
-			err = os.Rename(f.Path+".tmp", f.Path)
-			dirs[filepath.Dir(f.Path)] = true
+			dirs[filepath.Dir(f.Path)] = true // also if unchanged: an earlier process may have crashed before its sync
+			if !unchanged[i] {
+				err = os.Rename(f.Path+".tmp", f.Path)
+			}
 		}
 		if err != nil {
 			os.Remove(f.Path + ".tmp")
@@ -50,10 +66,26 @@ func ReplaceAll(files ...File) error {
 	return err
 }
 
+// syncIfSame syncs a file that is already as writeFile would leave it, and
+// reports whether it did so.
+func syncIfSame(want File) bool {
+	info, err := os.Lstat(want.Path)
+	if err != nil || info.Mode() != fileMode || info.Size() != int64(len(want.Data)) {
+		return false
+	}
+	f, err := os.Open(want.Path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	b, err := io.ReadAll(f)
+	return err == nil && bytes.Equal(b, want.Data) && f.Sync() == nil
+}
+
 // writeFile writes a file and makes its content durable, but not its name in
 // the directory.
 func writeFile(path string, b []byte) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, fileMode)
 	if err != nil {
 		return err
 	}

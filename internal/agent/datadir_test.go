@@ -1,0 +1,27 @@
+package agent
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"praetor/internal/entropy"
+)
+
+// An agent must be able to restart on a full disk.
+func TestUnchangedNodeIDIsNotRewritten(t *testing.T) {
+	const id = "11111111-2222-3333-4444-555555555555"
+	d := &dataDir{path: t.TempDir()}
+	if err := os.WriteFile(d.file("node-id"), []byte(id), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.MkdirAll(filepath.Join(d.file("node-id.tmp"), "x"), 0o700); err != nil { // makes writes fail
+		t.Fatal(err)
+	}
+	if got, err := d.nodeID(id, false, entropy.Source{}); got != id || err != nil {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if _, err := d.nodeID("9"+id[1:], false, entropy.Source{}); err == nil {
+		t.Error("a new ID was accepted, although it cannot be stored")
+	}
+}
