@@ -64,8 +64,8 @@ func (r *Registry) restoreServices(now time.Duration) error {
 
 // restoreChecks registers the checks again that were registered over HTTP,
 // unless a file defines a check with the same ID. The checks continue with the
-// status that the catalog holds: the status in a definition is only for the
-// first registration.
+// status that restoreReports or the catalog provides: the status in a definition
+// is only for the first registration.
 func (r *Registry) restoreChecks(now time.Duration) error {
 	defined := map[string]bool{}
 	for _, c := range r.state.Checks() {

@@ -72,6 +72,8 @@ type Registry struct {
 	dir      string
 	unusable unusableFiles
 
+	reportsDue chan struct{} // wakes keepReports
+
 	callCtx context.Context // of calls to the servers; ends before ctx when the agent leaves
 	endCall context.CancelFunc
 	leaving bool           // make no more calls; only the loop uses it
@@ -88,7 +90,7 @@ const CallTimeout = 15 * time.Second
 func New(ctx context.Context, c loop.Clock, o Options, services []local.Service, checks []local.Check) (*Registry, error) {
 	r := &Registry{
 		loop: loop.New(c), ctx: ctx, servers: o.Servers, node: o.Local.Node.Node, log: o.Log, scripts: o.Scripts, dir: o.Dir,
-		tokens: o.Tokens, agentToken: o.AgentToken,
+		tokens: o.Tokens, agentToken: o.AgentToken, reportsDue: make(chan struct{}, 1),
 	}
 	r.callCtx, r.endCall = context.WithCancel(ctx)
 	o.Local.Unreadable = r.unusable.has
@@ -189,6 +191,12 @@ func (r *Registry) aliased(ctx context.Context, c local.Check) (local.View, erro
 func (r *Registry) carryOut(now time.Duration) {
 	r.wakeWatchers()
 	r.releaseWaiters()
+	if r.state.TakeReportsDue() {
+		select {
+		case r.reportsDue <- struct{}{}:
+		default:
+		}
+	}
 	e := r.state.Effects(now)
 	for _, id := range e.Stop {
 		r.runner.Stop(id)

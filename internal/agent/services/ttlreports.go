@@ -48,17 +48,17 @@ func (r *Registry) restoreReports(now time.Duration) {
 		return
 	}
 	away := max(0, time.Since(kept.At)) // the clock may have been set back
-	if !kept.Whole {
-		away -= reportsEvery
-	}
-	for i := range kept.Checks {
+	for i, c := range kept.Checks {
 		kept.Checks[i].Left -= away
+		if !kept.Whole && !c.Initial { // a first report would have been written at once
+			kept.Checks[i].Left += reportsEvery
+		}
 	}
 	r.state.RestoreReports(now, kept.Checks)
 }
 
-// keepReports writes the file at intervals, and once more when the agent has
-// stopped.
+// keepReports writes the file at intervals, whenever the core says that it is
+// due, and once more when the agent has stopped.
 func (r *Registry) keepReports(ctx context.Context) {
 	if r.dir == "" {
 		return
@@ -80,6 +80,7 @@ func (r *Registry) keepReports(ctx context.Context) {
 		}
 		select {
 		case <-every.C:
+		case <-r.reportsDue:
 		case <-r.loop.Done:
 		}
 	}

@@ -24,6 +24,7 @@ func (s *State) SetCheck(now time.Duration, id, status, output string) error {
 		return fmt.Errorf("check %q: status %q is none of passing, warning and critical", id, status)
 	}
 	if c.def.Probe.Kind == KindTTL {
+		s.setInitial(c, false)
 		c.timers.expire = now + c.def.Probe.TTL
 		s.indexCheck(c)
 	}

@@ -138,6 +138,9 @@ func (s *State) resume(now time.Duration, held []*catalog.Check) {
 			continue
 		}
 		resumesStatus.Hit()
+		if h.Status != c.status {
+			s.setInitial(c, false)
+		}
 		c.status, c.output = h.Status, tail(h.Output, min(c.def.Policy.OutputMax, s.cfg.OutputMax))
 		c.run.hasResult = true
 		s.watchReap(now, c)

@@ -11,16 +11,33 @@ type Report struct {
 	Output  string
 	Expired bool          // the check is critical because no report came in time
 	Left    time.Duration // until the check expires, unless it has
+	Initial bool          `json:",omitempty"` // Status is the one that the check was registered with
 }
 
-// Reports returns the state of each TTL check that has received a report.
+// Reports returns the state of each TTL check that has received a report or
+// still has its initial status.
 func (s *State) Reports(now time.Duration) (list []Report) {
 	for _, id := range sortedKeys(s.checks) {
-		if c := s.checks[id]; !c.gone && c.def.Probe.Kind == KindTTL && c.run.hasResult {
-			list = append(list, Report{id, c.status, c.output, c.timers.expire == never, c.timers.expire - now})
+		if c := s.checks[id]; !c.gone && c.def.Probe.Kind == KindTTL && (c.run.hasResult || c.initial) {
+			list = append(list, Report{id, c.status, c.output, c.timers.expire == never, c.timers.expire - now, c.initial})
 		}
 	}
 	return list
+}
+
+// TakeReportsDue reports whether a TTL check has begun or ended a period with
+// its initial status since the last call. The caller should then save Reports
+// at once: nothing else says when that status expires.
+func (s *State) TakeReportsDue() bool {
+	due := s.reportsDue
+	s.reportsDue = false
+	return due
+}
+
+// setInitial records whether a TTL check has its initial status.
+func (s *State) setInitial(c *check, initial bool) {
+	s.reportsDue = s.reportsDue || c.initial || initial
+	c.initial = initial
 }
 
 // RestoreReports lets TTL checks continue from their state before a restart. A
@@ -32,9 +49,12 @@ func (s *State) RestoreReports(now time.Duration, list []Report) {
 			continue
 		}
 		s.settle(now, c, r.Status, r.Output)
+		c.initial, c.run.hasResult = r.Initial, !r.Initial // the catalog may hold a report that a crash has lost here
 		c.timers.expire = never
 		if !r.Expired {
-			c.timers.expire = now + min(r.Left, c.def.Probe.TTL)
+			// Tick would take a deadline in the past for a pause of the agent, and
+			// grant another TTL.
+			c.timers.expire = now + min(max(r.Left, 0), c.def.Probe.TTL)
 		}
 		s.indexCheck(c)
 	}

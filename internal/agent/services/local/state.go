@@ -41,6 +41,8 @@ type State struct {
 	removed  map[string]bool // IDs of checks; see RemovedChecks
 	sync     progress
 	out      Effects
+
+	reportsDue bool // see TakeReportsDue
 }
 
 // record says how far the catalog agrees about one item: the node, a service or
@@ -65,6 +67,7 @@ type check struct {
 	position
 	moved        bool // the catalog may hold it under another service
 	keepStatus   bool // keep the status from the definition, whatever the catalog holds
+	initial      bool // a TTL check is passing or warning only because its definition says so
 	def          Check
 	status       string // after the thresholds of the policy were applied
 	output       string
@@ -333,6 +336,7 @@ func (s *State) putCheck(now time.Duration, def Check) {
 	if def.Probe.Kind == KindTTL {
 		c.timers.expire = now + def.Probe.TTL
 	}
+	s.setInitial(c, def.Probe.Kind == KindTTL && c.status != catalog.Critical && (!known || c.initial))
 	if !known || !reflect.DeepEqual(c.def, def) {
 		s.redefine(now, c, def, known)
 	}

@@ -40,6 +40,7 @@ func (s *State) Tick(now time.Duration) {
 		}
 		if c.timers.expire <= now {
 			expiresTTL.Hit()
+			s.setInitial(c, false)
 			c.timers.expire = never
 			s.settle(now, c, catalog.Critical, expired(c.output))
 		}
