@@ -66,7 +66,7 @@ func (a *API) toPrimary(c *call) error {
 	}
 	c.r = c.r.Clone(c.r.Context())
 	c.r.Header.Set(headerPrimary, "true")
-	c.r.Header.Del("X-Praetor-Datacenter") // it may have come from there
+	c.r.Header.Del(headerDatacenter) // it may have come from there
 	q := c.r.URL.Query()
 	q.Del("dc")
 	q.Del("datacenter")

@@ -38,6 +38,11 @@ func (a *API) checkDatacenter(dc string) error {
 	return elsewhere(dc)
 }
 
+// headerDatacenter names the datacenter that has forwarded a request to this one.
+const headerDatacenter = "X-Praetor-Datacenter"
+
+func fromOtherDatacenter(r *http.Request) bool { return r.Header.Get(headerDatacenter) != "" }
+
 // leaves reports whether another datacenter answers the request if ?dc= names it.
 func (r *route) leaves() bool { return r.travels || !r.local && !r.global }
 
@@ -54,10 +59,13 @@ func (a *API) travel(c *call, datacenter string) error {
 		if h, err = a.cfg.Datacenters.Forward(datacenter); err != nil {
 			return err
 		}
-		// The agent that was asked has no node there. So a new session belongs to
-		// the node of the server that answers.
 		c.r = a.withoutLocalToken(c.r).Clone(c.r.Context())
-		c.r.Header.Del(headerAgent)
+		c.r.Header.Del(headerAgent) // that agent has no node there
+		if c.r.URL.Path == sessionCreatePath {
+			if err := detachOutgoing(c, datacenter); err != nil {
+				return err
+			}
+		}
 	}
 	if c.taken != nil {
 		c.r = c.r.WithContext(c.r.Context())

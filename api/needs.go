@@ -179,7 +179,7 @@ func (c *call) withToken() context.Context { return access.CredentialOf(c.r).In(
 
 func asksForSession(a *API, c *call) []acl.Question {
 	if x, _ := a.cfg.Store.View().KV.Session(c.rest, nil); x != nil {
-		return []acl.Question{acl.Session.Write(x.Node)}
+		return []acl.Question{acl.Session.Write(nodeOf(x))}
 	}
 	return nil
 }

@@ -216,8 +216,12 @@ const (
 )
 
 // introduced returns the request with the two headers, unless another agent has
-// already set them.
+// already set them. A request from another datacenter has no agent here, and the
+// server that receives it must not pose as one.
 func (a *API) introduced(r *http.Request) *http.Request {
+	if fromOtherDatacenter(r) {
+		return r
+	}
 	if r.Header.Get(headerAgent) != "" {
 		return r
 	}

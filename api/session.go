@@ -55,9 +55,17 @@ type Session struct {
 	ModifyIndex   uint64
 }
 
+// nodeOf returns the name of a session's node, or "" if it has none.
+func nodeOf(x *kv.Session) string {
+	if x.Node == kv.NoNode {
+		return ""
+	}
+	return x.Node
+}
+
 func sessionShape(x *kv.Session) Session {
 	return Session{
-		ID: x.ID, Name: x.Name, Node: x.Node, LockDelay: x.LockDelay, Behavior: string(x.Behavior), TTL: ttlText(x.TTL),
+		ID: x.ID, Name: x.Name, Node: nodeOf(x), LockDelay: x.LockDelay, Behavior: string(x.Behavior), TTL: ttlText(x.TTL),
 		NodeChecks: orEmpty(x.NodeChecks), ServiceChecks: x.ServiceChecks,
 		CreateIndex: x.CreateIndex, ModifyIndex: x.ModifyIndex,
 	}
@@ -77,7 +85,7 @@ func ttlText(ttl time.Duration) string {
 
 // sessionShapes returns the sessions that the caller may see.
 func sessionShapes(c *call, all ...*kv.Session) []Session {
-	return mapped(visible(c, all, func(x *kv.Session) bool { return c.who.May(acl.Session.Read(x.Node)) }), sessionShape)
+	return mapped(visible(c, all, func(x *kv.Session) bool { return c.who.May(acl.Session.Read(nodeOf(x))) }), sessionShape)
 }
 
 // sessionRequest is the body of /v1/session/create. A nil field was not given.
@@ -138,7 +146,8 @@ func (d *lockDelay) UnmarshalJSON(b []byte) error {
 }
 
 // sessionCreate starts a session and answers its ID. By default the session
-// belongs to this agent's node and ends when the node fails.
+// belongs to this agent's node and ends when the node fails. For a request from
+// another datacenter, see detach.
 func (a *API) sessionCreate(c *call) (any, error) {
 	var req sessionRequest
 	if err := c.decodeAny(&req); err != nil {
@@ -167,14 +176,23 @@ func (a *API) sessionCreate(c *call) (any, error) {
 
 // newSession returns the session that a request asks for.
 func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
+	if req.Node == "" && fromOtherDatacenter(c.r) {
+		if err := req.detach(a.cfg.Datacenter); err != nil {
+			return nil, err
+		}
+		if a.cfg.Store.Level() < state.NodelessLevel {
+			// Older servers require a node. Without checks, the session
+			// survives when that node fails or leaves.
+			req.Node = a.cfg.Agent.Self().Config.NodeName
+		}
+	} else if req.Node == "" {
+		req.Node = c.r.Header.Get(headerAgent)
+	}
 	x := &kv.Session{
 		ID: a.newID(), Name: req.Name, Node: req.Node,
 		Behavior:  kv.Behavior(cmp.Or(req.Behavior, string(kv.BehaviorRelease))),
 		LockDelay: defaultLockDelay, TTL: time.Duration(req.TTL),
 		NodeChecks: nodeChecks(req),
-	}
-	if x.Node == "" {
-		x.Node = c.r.Header.Get(headerAgent)
 	}
 	if req.LockDelay != nil {
 		x.LockDelay = time.Duration(*req.LockDelay)
@@ -189,6 +207,38 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 		return nil, Invalidf("Invalid Session TTL '%v', must be between [%v=%v]", x.TTL, a.cfg.SessionTTLMin, kv.MaxSessionTTL)
 	}
 	return x, nil
+}
+
+// detach adapts a request without a Node that crosses into another datacenter.
+// The caller's agent has no node there, and the health of the server that
+// happens to respond says nothing about the caller. So only a TTL can end the
+// session when its holder dies.
+func (s *sessionRequest) detach(datacenter string) error {
+	if s.NodeChecks == nil {
+		s.NodeChecks = []string{} // not the default check
+	}
+	switch {
+	case s.TTL == 0:
+		return Invalidf("A session in another datacenter needs a TTL or a Node: this agent is not a node of %s, so nothing would end the session if its holder failed. Set a TTL and renew it, or name a Node of %[1]s", datacenter)
+	case len(nodeChecks(*s))+len(s.ServiceChecks) > 0:
+		return Invalidf("A session in another datacenter needs a Node for its checks: this agent is not a node of %s. Leave the checks out and rely on the TTL, or name a Node of %[1]s", datacenter)
+	}
+	return nil
+}
+
+// detachOutgoing applies detach before a request is forwarded, because the other
+// datacenter may run an older release that does not.
+func detachOutgoing(c *call, datacenter string) error {
+	var req sessionRequest
+	if err := c.decodeAny(&req); err != nil || req.Node != "" {
+		return err
+	}
+	if err := req.detach(datacenter); err != nil {
+		return err
+	}
+	body, err := json.Marshal(req)
+	c.taken, c.r.ContentLength = body, int64(len(body))
+	return err
 }
 
 // nodeChecks returns the checks of the node that the new session depends on.

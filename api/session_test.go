@@ -9,6 +9,7 @@ import (
 	"praetor/api/apitest"
 	"praetor/catalog"
 	"praetor/internal/state"
+	"praetor/kv"
 )
 
 // A session is of the node of the agent that was asked, also if that is a client,
@@ -42,6 +43,49 @@ func TestSessionBelongsToNodeOfAgentThatWasAsked(t *testing.T) {
 		id := strings.Split(rec.Body.String(), `"`)[3]
 		if x, _ := w.store.View().KV.Session(id, nil); x == nil || x.Node != tc.node {
 			t.Errorf("with the body %q the session is %+v, want one of node %s", tc.body, x, tc.node)
+		}
+	}
+}
+
+// The request may come from a datacenter with an older release, which forwards it
+// unchanged.
+func TestSessionFromAnotherDatacenterDoesNotDependOnTheServer(t *testing.T) {
+	for _, tc := range []struct {
+		body   string
+		old    bool // a server here has an older release
+		status int
+		node   string
+		checks int
+	}{
+		{body: "", status: 400},
+		{body: `{"NodeChecks": []}`, status: 400},
+		{body: `{"TTL": "1m", "Checks": ["serfHealth"]}`, status: 400},
+		{body: `{"TTL": "1m", "ServiceChecks": [{"ID": "web"}]}`, status: 400},
+		{body: `{"TTL": "1m"}`, status: 200, node: kv.NoNode},
+		{body: `{"TTL": "1m"}`, old: true, status: 200, node: "n1"},
+		{body: `{"Node": "n1"}`, status: 200, node: "n1", checks: 1},
+	} {
+		w := newWorld()
+		_, err := w.store.Write(t.Context(), state.RegisterCommand(catalog.Registration{
+			Node:   catalog.Node{Node: "n1", Address: "10.0.0.1"},
+			Checks: []catalog.Check{{CheckID: catalog.SerfHealth, Status: catalog.Passing}},
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.store.Old = tc.old
+		rec, r := httptest.NewRecorder(), httptest.NewRequest("PUT", "/v1/session/create?dc=dc1", strings.NewReader(tc.body))
+		r.Header.Set("X-Praetor-Datacenter", "dc2")
+		if w.api.ServeHTTP(rec, r); rec.Code != tc.status {
+			t.Errorf("%+v: got %d %s", tc, rec.Code, rec.Body)
+		}
+		if rec.Code != 200 {
+			continue
+		}
+		v := w.store.View()
+		x, _ := v.KV.Session(strings.Split(rec.Body.String(), `"`)[3], nil)
+		if x.Node != tc.node || len(x.Checks()) != tc.checks || (v.Level == state.NodelessLevel) != (tc.node == kv.NoNode) {
+			t.Errorf("%+v: got %+v at level %d", tc, x, v.Level)
 		}
 	}
 }

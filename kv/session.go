@@ -18,7 +18,7 @@ import (
 type Session struct {
 	ID        string // a UUID. The proposer draws it, because applying the log must be deterministic
 	Name      string // for people
-	Node      string // in the catalog's spelling
+	Node      string // in the catalog's spelling, or NoNode
 	Behavior  Behavior
 	LockDelay time.Duration // how long nobody can lock its keys after its end; at most MaxLockDelay
 	TTL       time.Duration // 0 if it has none
@@ -29,6 +29,11 @@ type Session struct {
 	CreateIndex uint64
 	ModifyIndex uint64 // equals CreateIndex
 }
+
+// NoNode is the stored Node of a session that belongs to no node and ends by its
+// TTL. The command that creates one has an empty Node. The stored name is not
+// empty so that older releases, which require one, can load a backup.
+const NoNode = "(no node)"
 
 // ServiceCheck names a check of a service on the session's node.
 type ServiceCheck struct {
@@ -75,7 +80,7 @@ func (s *Session) validate() error {
 		return fmt.Errorf("kv: session %s: %w: %s", s.ID, ErrInvalid, fmt.Sprintf(format, args...))
 	}
 	switch {
-	case s.Node == "":
+	case s.Node == "" && !s.Timed():
 		return fail("it has no node")
 	case s.Behavior != BehaviorRelease && s.Behavior != BehaviorDelete:
 		return fail("its behavior is %q, which is neither %q nor %q", s.Behavior, BehaviorRelease, BehaviorDelete)

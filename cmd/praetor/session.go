@@ -39,7 +39,7 @@ Lists the sessions, which hold the locks of keys, or those of one node.
 			}
 			rows := [][]string{{"ID", "Node", "Name", "TTL", "Delay", "Behavior"}}
 			for _, s := range list {
-				rows = append(rows, []string{s.ID, s.Node, orDash(s.Name), orDash(s.TTL), s.LockDelay.String(), s.Behavior})
+				rows = append(rows, []string{s.ID, orDash(s.Node), orDash(s.Name), orDash(s.TTL), s.LockDelay.String(), s.Behavior})
 			}
 			table(c.stdout, rows)
 			return nil
@@ -84,7 +84,7 @@ Exits with 2 if there is no such session.`,
 				checks = append(checks, check.ID)
 			}
 			table(c.stdout, [][]string{
-				{"ID", s.ID}, {"Name", orDash(s.Name)}, {"Node", s.Node}, {"Checks", orDash(strings.Join(checks, ", "))},
+				{"ID", s.ID}, {"Name", orDash(s.Name)}, {"Node", orDash(s.Node)}, {"Checks", orDash(strings.Join(checks, ", "))},
 				{"TTL", orDash(s.TTL)}, {"LockDelay", s.LockDelay.String()}, {"Behavior", s.Behavior},
 			})
 			return nil

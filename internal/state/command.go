@@ -62,7 +62,11 @@ const MaxCommand = 2 << 20
 
 // KVCommand encodes a change of keys, locks or sessions.
 func KVCommand(c kv.Command) []byte {
-	return kv.AppendCommand(BeginCommand(kindKV, len(c.Key)+len(c.Value)+32, c.Op), c)
+	cmd := kv.AppendCommand(BeginCommand(kindKV, len(c.Key)+len(c.Value)+32, c.Op), c)
+	if c.Create != nil && c.Create.Node == "" {
+		raiseLevel(cmd, NodelessLevel)
+	}
+	return cmd
 }
 
 // CatalogCommand encodes a change of the catalog.

@@ -20,7 +20,7 @@ type Level uint8
 // The levels.
 const (
 	FirstLevel  Level = 1 // the first release
-	NewestLevel Level = 3 // this program
+	NewestLevel Level = 4 // this program
 )
 
 // since lists the parts of commands that the first release does not know, with

@@ -20,8 +20,13 @@ import (
 //	 10    serfHealth of n1 is critical     none; a is free after its lock-delay
 //	 11    create s2 on n1                  refused
 //
+// The exception is a session without a node, which has only a TTL.
+//
 // A prepared query may be bound to a session. It is removed when the session
 // ends.
+
+// NodelessLevel is the level of servers that accept a session without a node.
+const NodelessLevel Level = 4
 
 // changeKeys applies a command to the keys.
 func (s *stores) changeKeys(index uint64, c kv.Command) (ok bool, err error) {
@@ -82,6 +87,10 @@ func (s *stores) haveSessions() bool { return s.kv != nil || s.keys.HasSessions(
 // its checks is missing or critical. The errors are Consul's. It also spells
 // the node's name as the catalog does.
 func (s *stores) admitSession(x *kv.Session) error {
+	if x.Node == "" && x.Timed() {
+		x.Node = kv.NoNode
+		return nil
+	}
 	n := s.onNodes().Node(x.Node, "")
 	if n == nil {
 		return fmt.Errorf("create session: Missing node registration: there is no node %q", x.Node)
