@@ -57,6 +57,9 @@ type Config struct {
 	Seed func() [32]byte
 	// Datacenters sends requests to other datacenters. nil: there are none.
 	Datacenters Datacenters
+	// AskDatacenter sends a request of this server's own to another datacenter.
+	// nil: keyring operations cover only the pools that Agent is in.
+	AskDatacenter func(datacenter string, r *http.Request) (*http.Response, error)
 	// Elsewhere returns how a prepared query reaches other datacenters. nil:
 	// there are none.
 	Elsewhere func(context.Context) catalog.Elsewhere

@@ -102,7 +102,8 @@ type Pool interface {
 	ForceLeave(ctx context.Context, name string, prune bool) error
 	// Keyring sends a request about the keyrings to all live members, and
 	// returns their answers for each pool. Without encryption the error is one
-	// of Invalidf. localOnly leaves other datacenters out of a list.
+	// of Invalidf. localOnly leaves the WAN pool out. The LAN pools of other
+	// datacenters are never included.
 	Keyring(ctx context.Context, req keyring.Request, localOnly bool) ([]Keyring, error)
 }
 

@@ -27,13 +27,16 @@ type Keyring struct {
 	Error   string              `json:",omitempty"` // what went wrong, as one line
 }
 
+const keyringPath = "/v1/operator/keyring"
+
 // maxRelayFactor is the largest ?relay-factor that Consul accepts.
 const maxRelayFactor = 5
 
 // keyringRoutes are the routes for the encryption keys of all members at once.
-// A server answers them, because it is in all gossip pools of its datacenter.
+// A server answers them, because it is in both gossip pools of its datacenter
+// and reaches the other datacenters.
 func (a *API) keyringRoutes() []route {
-	return []route{{path: "/v1/operator/keyring", leaderless: true, methods: []method{
+	return []route{{path: keyringPath, leaderless: true, methods: []method{
 		{"GET", "relay-factor local-only", keyringRead, a.keyringList},
 		{"POST", "relay-factor", keyringWrite, a.keyringChange(keyring.Install)},
 		{"PUT", "relay-factor", keyringWrite, a.keyringChange(keyring.Use)},
@@ -74,21 +77,46 @@ func (a *API) keyringChange(op keyring.Op) handler {
 	}
 }
 
-// keyrings sends a request to all members. The relay factor is checked but has
-// no effect: each answer comes back on the connection of its request.
+// keyrings sends a request to all members of all datacenters. The relay factor
+// is checked but has no effect: each answer comes back on the connection of its
+// request.
+//
+// A key is used or removed only after a first round has shown that every pool
+// can do so. Installing a key cuts nobody off, so it goes as far as it can.
 func (a *API) keyrings(c *call, req keyring.Request) ([]Keyring, error) {
 	if n := c.q.number("relay-factor"); n > maxRelayFactor {
 		return nil, Invalidf("Invalid relay-factor: must be in the range 0 to %d, got %d", maxRelayFactor, n)
 	}
-	rings, err := a.cfg.Agent.Keyring(c.r.Context(), req, c.q.flag("local-only"))
-	if err != nil {
-		return nil, err
+	ctx, localOnly := c.r.Context(), c.q.flag("local-only") || c.r.Header.Get(headerRelayed) != ""
+	relay := a.newKeyRelay(c, localOnly)
+	careful := req.Op == keyring.Use || req.Op == keyring.Remove
+	if careful && len(relay.datacenters) > 0 {
+		rings, err := a.cfg.Agent.Keyring(ctx, keyring.Request{Op: keyring.List}, localOnly)
+		if err != nil {
+			return nil, err
+		}
+		if err := failures(append(rings, relay.each(req, relay.check)...)); err != nil {
+			return nil, fmt.Errorf("%w\nnothing was changed", err)
+		}
 	}
-	var failed error
+	rings, err := a.cfg.Agent.Keyring(ctx, req, localOnly)
+	switch {
+	case err != nil:
+		return nil, err
+	case req.Op == keyring.List:
+		rings = append(rings, relay.each(req, relay.list)...)
+	case !careful || failures(rings) == nil:
+		rings = append(rings, relay.each(req, relay.change)...)
+	}
+	return rings, failures(rings)
+}
+
+// failures returns the errors of all pools, or nil.
+func failures(rings []Keyring) (failed error) {
 	for _, r := range rings {
 		failed = errors.Join(failed, r.failure())
 	}
-	return rings, failed
+	return failed
 }
 
 // Note adds the message of one member.

@@ -50,9 +50,9 @@ var keyringCommand = command{
 	usage:    "[options] -list | -install=KEY | -use=KEY | -remove=KEY",
 	synopsis: "see and change the keys that encrypt gossip",
 	about: `
-Looks at or changes the keyrings of all live members at once. One key of a
-ring is the primary: it encrypts. All of them decrypt. To change keys while
-the cluster runs:
+Looks at or changes the keyrings of all live members of all datacenters at
+once. One key of a ring is the primary: it encrypts. All of them decrypt. To
+change keys while the cluster runs:
 
     $ praetor keyring -install=$NEW      all members can decrypt it
     $ praetor keyring -use=$NEW          all members encrypt with it

@@ -222,6 +222,7 @@ func (a *Agent) newAPI(ctx context.Context) http.Handler {
 	}
 	if a.driver != nil {
 		c.Store, c.Datacenters, c.Elsewhere = a.driver, a.others, a.elsewhere
+		c.AskDatacenter = a.others.Do
 	} else {
 		c.Forward = a.remote.Proxy()
 	}

@@ -54,8 +54,9 @@ func (h agentAPI) keyPools(localOnly bool) []keyPool {
 	return pools
 }
 
-// Keyring implements api.Pool. A first round asks which keys all members have.
-// A change needs a second round.
+// Keyring implements api.Pool for the pools that this agent is in; package api
+// relays the operation to other datacenters. A first round asks which keys all
+// members have. A change needs a second round.
 //
 // Nothing is used or removed in any pool unless all live members have answered
 // the first round and can make the change. Otherwise some members could be cut

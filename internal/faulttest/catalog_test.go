@@ -181,7 +181,7 @@ func remoteDiscovery(u *user) {
 	translated := pick(u.rng, [2]string{"catalog/nodes?filter=Node==`" + s + "`&", "*.Address"}, [2]string{"catalog/node/" + s + "?", "Node.Address"},
 		[2]string{"catalog/node-services/" + s + "?", "Node.Address"}, [2]string{"health/service/" + s + "?cached&", "*.Node.Address"})
 	here.get(translated[0]+"dc="+there.dc.name).has(translated[1], "198.51.100.5")
-	here.put("session/create?dc="+there.dc.name, object{"TTL": "10s", "NodeChecks": []string{}})
+	remoteSession(here, there.dc)
 	there.setCheck(s, s, "critical")
 	here.do("POST", "query", object{"Name": s + "-any", "Service": object{"Service": s, "OnlyPassing": true, "IgnoreCheckIDs": []string{"c"}, "Failover": failover}}).ok()
 	u.eventually(time.Minute, func() { here.get("query/"+s+"-any/execute").has("Nodes.#", 1) })

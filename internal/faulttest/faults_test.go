@@ -36,6 +36,7 @@ var procedures = []fault{
 	{"transfer the leadership", transferLeadership, nil},
 	{"put a node into maintenance", maintainNode, nil},
 	{"reload", reloadConfiguration, nil},
+	{"restart an agent before a TTL check reports", restartBeforeReport, nil},
 	{"restore a backup", restoreBackup, nil},
 	{"recover from the loss of a quorum", recoverQuorum, nil},
 	{"rotate the gossip key", rotateKey, encrypted},

@@ -26,8 +26,6 @@ var knownFailures = []knownFailure{
 	{name: "peers.json on a lagging server overrides a healthy cluster", after: "give peers.json"},
 	{name: "two recovered servers both lead", after: "recover on two"},
 	{name: "old servers keep their own history after a recovery", after: "start the old servers"},
-	{name: "a removed gossip key stays valid in other datacenters", after: "rotate the gossip key", invariants: []invariant{revoked},
-		affects: twoDatacenters},
 }
 
 // known returns the known failure that explains a violation, or nil. The caller holds r.mu.

@@ -35,6 +35,9 @@ func rotateKey(in *incident) {
 		in.operator.awaitHealth()
 	}
 	in.insist(func() { keyring("POST", next).ok() })
+	if twoDatacenters(in.layout) {
+		in.keyNeedsEveryDatacenter(old, next)
+	}
 	refused(keyring("DELETE", old))
 	in.insist(func() { keyring("PUT", next).ok() })
 	if n := in.anyOf(in.dc.nodes); in.rng.IntN(2) == 0 {

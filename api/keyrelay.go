@@ -1,0 +1,140 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"praetor/internal/access"
+	"praetor/swim/keyring"
+)
+
+// headerRelayed marks a keyring request that another datacenter has relayed. It
+// covers only the LAN pool. An older release ignores the header and repeats the
+// change in the WAN pool, which is harmless.
+const headerRelayed = "X-Praetor-Keyring-Relayed"
+
+// maxKeyringResponse limits another datacenter's response, in bytes.
+const maxKeyringResponse = 16 << 20
+
+// keyringMethods are the HTTP methods of the operations that change keys.
+var keyringMethods = map[keyring.Op]string{keyring.Install: "POST", keyring.Use: "PUT", keyring.Remove: "DELETE"}
+
+// keyRelay applies a keyring operation to the LAN pools of other datacenters. It
+// uses their public HTTP API with the caller's token, so each applies its own
+// ACLs, and older releases take part.
+type keyRelay struct {
+	ctx         context.Context
+	datacenters []string
+	token       access.Credential
+	ask         func(datacenter string, r *http.Request) (*http.Response, error)
+}
+
+// newKeyRelay returns the relay for a request. With localOnly it covers no
+// datacenter.
+func (a *API) newKeyRelay(c *call, localOnly bool) keyRelay {
+	if localOnly || a.cfg.Datacenters == nil || a.cfg.AskDatacenter == nil {
+		return keyRelay{}
+	}
+	others := slices.DeleteFunc(slices.Sorted(slices.Values(a.cfg.Datacenters.Names())), func(dc string) bool { return a.checkDatacenter(dc) == nil })
+	return keyRelay{c.r.Context(), others, access.CredentialOf(a.withoutLocalToken(c.r)), a.cfg.AskDatacenter}
+}
+
+// each runs a step for all datacenters concurrently, and returns one result for
+// each.
+func (k keyRelay) each(req keyring.Request, step func(dc string, req keyring.Request) (Keyring, error)) []Keyring {
+	rings := make([]Keyring, len(k.datacenters))
+	var steps sync.WaitGroup
+	for i, dc := range k.datacenters {
+		steps.Go(func() {
+			ring, err := step(dc, req)
+			if ring.Datacenter = dc; err != nil {
+				ring.Error = strings.TrimPrefix(err.Error(), dc+" (LAN) error: ") // failure adds it again
+			}
+			rings[i] = ring
+		})
+	}
+	steps.Wait()
+	return rings
+}
+
+// list returns the keys of a datacenter's LAN pool.
+func (k keyRelay) list(dc string, _ keyring.Request) (Keyring, error) {
+	body, err := k.send(dc, "GET", "?local-only=true", nil, http.StatusOK)
+	if err != nil {
+		return Keyring{}, err
+	}
+	var rings []Keyring
+	if json.Unmarshal(body, &rings) != nil || len(rings) != 1 {
+		return Keyring{}, errors.New("the response is not the list of keys of one pool")
+	}
+	return rings[0], nil
+}
+
+// check returns an error unless a datacenter can use or remove a key. It changes
+// nothing.
+func (k keyRelay) check(dc string, req keyring.Request) (Keyring, error) {
+	// A policy may grant write in some datacenters only. A request without a key
+	// is rejected as invalid only after it has been authorized.
+	if _, err := k.send(dc, "POST", "", []byte("{}"), http.StatusBadRequest); err != nil {
+		return Keyring{}, err
+	}
+	ring, err := k.list(dc, req)
+	if err != nil {
+		return ring, err
+	}
+	switch key := req.Key.Encode(); {
+	case req.Op == keyring.Use && ring.Keys[key] < ring.NumNodes:
+		for _, name := range ring.Lacking[key] {
+			ring.Note(name, "the key is not installed")
+		}
+		err = fmt.Errorf("%d/%d nodes cannot use the key, because it is not installed", ring.NumNodes-ring.Keys[key], ring.NumNodes)
+	case req.Op == keyring.Remove && ring.PrimaryKeys[key] > 0:
+		err = fmt.Errorf("%d/%d nodes cannot remove the key, because it is the primary key", ring.PrimaryKeys[key], ring.NumNodes)
+	}
+	return ring, err
+}
+
+// change installs, uses or removes a key in a datacenter.
+func (k keyRelay) change(dc string, req keyring.Request) (Keyring, error) {
+	body, err := json.Marshal(keyringBody{req.Key.Encode()})
+	if err == nil {
+		_, err = k.send(dc, keyringMethods[req.Op], "", body, http.StatusOK)
+	}
+	return Keyring{}, err
+}
+
+// send makes one request and returns the body of the response. Any status other
+// than want is an error.
+func (k keyRelay) send(dc, method, query string, body []byte, want int) ([]byte, error) {
+	r, err := http.NewRequestWithContext(k.ctx, method, "http://server"+keyringPath+query, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set(headerRelayed, "true")
+	k.token.AddTo(r.Header)
+	resp, err := k.ask(dc, r)
+	if err != nil {
+		return nil, fmt.Errorf("%w; if the datacenter is gone for good, remove its servers with 'praetor force-leave NODE.%s'", err, dc)
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxKeyringResponse))
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read the response: %w", err)
+	case resp.StatusCode == want:
+		return b, nil
+	case resp.StatusCode == http.StatusForbidden:
+		return nil, fmt.Errorf("%s; use a global token that has this permission in every datacenter", bytes.TrimSpace(b))
+	case len(bytes.TrimSpace(b)) == 0:
+		return nil, fmt.Errorf("unexpected status %d", resp.StatusCode)
+	}
+	return nil, errors.New(string(bytes.TrimSpace(b)))
+}

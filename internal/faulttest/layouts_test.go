@@ -1,0 +1,47 @@
+package faulttest
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// The random tests choose the layout. These cases need particular ones.
+func TestProceduresInChosenLayouts(t *testing.T) {
+	two := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
+	secure := layout{Servers: []int{3, 1}, Encryption: "certificates", DownPolicy: "deny", WAN: 5 * time.Millisecond}
+	for _, c := range []struct {
+		name   string
+		layout layout
+		seeds  uint64
+		inject func(*incident)
+	}{
+		{"gossip key", two, 1, rotateKey},
+		{"gossip key with ACLs and TLS", secure, 1, rotateKey},
+		{"remote session", secure, 1, func(in *incident) {
+			in.operator.declareCalm()
+			in.sleep(time.Second)
+			remoteSession(in.user, in.otherDC())
+		}},
+		{"initial TTL status", layout{Servers: []int{1}, Encryption: "none"}, 8, restartBeforeReport},
+	} {
+		for seed := range c.seeds {
+			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
+				r := simulate(t, seed, c.layout, func(o *operator) {
+					o.setUp()
+					o.disturb()
+					in := &incident{operator: o, user: o.in(o.dcs[0])}
+					in.leader = in.findLeader()
+					c.inject(in)
+				})
+				switch {
+				case r.failure == nil:
+				case r.failure.known != nil:
+					t.Skipf("known failure: %s\n%s", r.failure.known.name, r.explain())
+				default:
+					t.Error(r.explain())
+				}
+			})
+		}
+	}
+}
