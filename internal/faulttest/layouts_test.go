@@ -30,6 +30,7 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 				r := simulate(t, seed, c.layout, func(o *operator) {
 					o.setUp()
 					o.disturb()
+					o.locked(func() { o.injected = append(o.injected, c.name) })
 					in := &incident{operator: o, user: o.in(o.dcs[0])}
 					in.leader = in.findLeader()
 					c.inject(in)
