@@ -17,15 +17,7 @@ type knownFailure struct {
 	transient  bool              // it corrupts no state, so the run can go on
 }
 
-var knownFailures = []knownFailure{
-	{name: "a restarted server serves stale reads from an empty state", invariants: []invariant{neverAbsent},
-		affects: func(l layout) bool { return !l.acl() }, transient: true},
-	{name: "peers.json on a lagging server overrides a healthy cluster", after: "give peers.json"},
-	{name: "two recovered servers both lead", after: "recover on two"},
-	{name: "old servers keep their own history after a recovery", after: "start the old servers"},
-	{name: "a removed gossip key stays valid in other datacenters", after: "rotate the gossip key", invariants: []invariant{revoked},
-		affects: twoDatacenters},
-}
+var knownFailures = []knownFailure{}
 
 // known returns the known failure that explains a violation, or nil. The caller holds r.mu.
 func (r *run) known(v violation) *knownFailure {
