@@ -125,6 +125,9 @@ func (b *binder) round(ctx context.Context, failed bool) roundResult {
 	for _, p := range peers {
 		exchanges.Go(func() {
 			m, err := b.dialer(b.trust.GreetWAN).Exchange(ctx, p.Addr, own)
+			if errors.Is(err, transport.ErrNoBindings) {
+				p.Identity = b.others.Identify(ctx, p.Addr)
+			}
 			b.change(func(d *wan.Directory) { r.record(d, p, m, err) })
 		})
 	}

@@ -46,8 +46,8 @@ type sighting struct {
 	responded bool // to the latest exchange
 }
 
-// unstated stands for the cluster of a sighted server that has not told its own.
-const unstated = ^raft.ClusterID(0)
+// Unstated stands for the cluster of a server that has not told its own. No cluster has it.
+const Unstated = ^raft.ClusterID(0)
 
 // maxSightings bounds what strangers can make a server remember.
 const maxSightings = 256
@@ -80,7 +80,7 @@ func (d *Directory) sight(p Peer, responded bool) bool {
 // tags, so the next round asks it, at the member's port.
 func (d *Directory) Conflict(newcomer netip.AddrPort, holder swim.Member) {
 	p := peerOf(holder)
-	p.Identity = roster.Identity{Cluster: unstated}
+	p.Identity = roster.Identity{Cluster: Unstated}
 	p.Gossip, p.Addr = newcomer, netip.AddrPortFrom(newcomer.Addr(), p.Addr.Port())
 	d.news = d.sight(p, false) || d.news
 }
@@ -157,7 +157,7 @@ func (d *Directory) Message() Message {
 func (d *Directory) Responded(p Peer) {
 	known := slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.responded && s.Addr == p.Addr })
 	d.Silent(p.Addr)
-	d.news = p.Cluster != unstated && d.sight(p, true) && !known || d.news
+	d.news = d.sight(p, true) && !known || d.news
 }
 
 // Silent records that no server has responded at an address.

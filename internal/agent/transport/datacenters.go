@@ -186,6 +186,20 @@ func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort, id roste
 	return resp.Body.Close()
 }
 
+// Identify asks a server of an older release for its identity, which it tells when it
+// rejects a request for another cluster. The result is zero if that fails.
+func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) roster.Identity {
+	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
+	setCluster(req.Header, roster.Identity{Cluster: wan.Unstated})
+	resp, err := d.transport.RoundTrip(req)
+	if err != nil {
+		return roster.Identity{}
+	}
+	defer resp.Body.Close()
+	id, _ := clusterOf(resp.Header) // a malformed header gives zero
+	return id
+}
+
 // bindingWait is how long a request waits for this server to learn which cluster has a
 // name.
 const bindingWait = 4 * time.Second
