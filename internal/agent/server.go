@@ -14,6 +14,7 @@ import (
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/agent/transport"
+	"praetor/internal/driver/join"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/raft"
@@ -129,6 +130,7 @@ func (a *Agent) serverConfig() server.Config {
 		Build: a.opts.Version, Tags: a.neighborTags(a.readTurn()),
 		Bootstrap: a.cfg.Server.Expect == 1, Expect: a.expect(), HoldBootstrap: a.hasTargets(),
 		Raft: r, Gossip: a.gossipConfig(),
+		MeetTimeout:     3 * join.Stagger, // gossip gets past two silent members
 		HoldTimeout:     a.cfg.Raft.LeaderWait,
 		SnapshotEntries: uint64(a.cfg.Raft.SnapshotThreshold), SnapshotInterval: a.cfg.Raft.SnapshotInterval,
 		Rand:  a.opts.Rand.NewRand(),

@@ -39,6 +39,7 @@ var procedures = []fault{
 	{"restart an agent before a TTL check reports", restartBeforeReport, nil},
 	{"restore a backup", restoreBackup, nil},
 	{"recover from the loss of a quorum", recoverQuorum, nil},
+	{"restart one server after a power failure", restartAlone, nil},
 	{"rotate the gossip key", rotateKey, encrypted},
 	{"rotate the agents' tokens", rotateTokens, layout.acl},
 	{"rotate the CA", rotateCertificates, certified},
@@ -49,6 +50,8 @@ var procedures = []fault{
 var mistakes = []fault{
 	{"recover on two servers", recoverTwice, nil},
 	{"start the old servers after a recovery", reviveOldServers, nil},
+	{"recover a server of a healthy cluster", recoverNeedlessly, nil},
+	{"recover the survivor with the older log", recoverLaggard, nil},
 	{"give peers.json to one server", peersFileOnOne, nil},
 	{"start a second cluster with a copied configuration", copyDatacenter, twoDatacenters},
 	{"take away a server that is needed", removeNeededServer, nil},

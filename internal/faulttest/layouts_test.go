@@ -10,6 +10,8 @@ import (
 func TestProceduresInChosenLayouts(t *testing.T) {
 	two := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
 	secure := layout{Servers: []int{3, 1}, Encryption: "certificates", DownPolicy: "deny", WAN: 5 * time.Millisecond}
+	three := layout{Servers: []int{3}, Encryption: "none", LAN: time.Millisecond}
+	five := layout{Servers: []int{5}, Encryption: "certificates", DownPolicy: "deny"}
 	for _, c := range []struct {
 		name   string
 		layout layout
@@ -23,6 +25,19 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 			in.sleep(time.Second)
 			remoteSession(in.user, in.otherDC())
 		}},
+		{"one server restarts", three, 3, restartAlone},
+		{"one server restarts with ACLs", five, 1, restartAlone},
+		{"no read before catching up", three, 1, readEverythingTooEarly},
+		{"DNS bounds", two, 1, boundDNS},
+		{"recover twice", five, 2, recoverTwice},
+		{"recover twice in a partition", three, 2, recoverTwiceApart},
+		{"recover needlessly", three, 2, recoverNeedlessly},
+		{"recover a laggard", three, 2, recoverLaggard},
+		{"peers.json on one", three, 2, peersFileOnOne},
+		{"peers.json with a laggard", five, 2, peersFileWithLaggard},
+		{"peers.json with wiped servers", three, 1, peersFileWithWiped},
+		{"old servers return", three, 3, reviveOldServers},
+		{"old servers have written", three, 2, divergeOldServers},
 		{"initial TTL status", layout{Servers: []int{1}, Encryption: "none"}, 8, restartBeforeReport},
 	} {
 		for seed := range c.seeds {

@@ -23,60 +23,6 @@ func (in *incident) carryOn() {
 	}
 }
 
-// recoverTwice runs the recovery on each survivor, as one would with peers.json.
-func recoverTwice(in *incident) {
-	if !in.replicated() {
-		return
-	}
-	in.allowExits()
-	servers := in.loseQuorum()
-	for _, n := range servers[:2] {
-		in.recoverAlone(n)
-	}
-	for _, n := range servers[:2] {
-		in.operator.restart(n)
-	}
-	in.carryOn()
-	in.replace(servers[1:]...)
-	in.operator.restart(servers[0])
-	in.awaitLeader(servers[0])
-}
-
-// reviveOldServers gives the servers that were thought lost their power back.
-func reviveOldServers(in *incident) {
-	if !in.replicated() {
-		return
-	}
-	in.allowExits()
-	servers := in.loseQuorum()
-	in.recoverAlone(servers[0])
-	in.operator.restart(servers[0])
-	in.awaitLeader(servers[0])
-	in.carryOn()
-	heal := in.partition(servers[:1], servers[1:], 0)
-	for _, n := range servers[1:] {
-		in.operator.restart(n)
-	}
-	in.sleep(pick(in.rng, 0, 3*time.Second))
-	heal()
-	in.carryOn()
-	in.replace(servers[1:]...)
-}
-
-// peersFileOnOne tries to help a server that was down by listing all servers for it.
-func peersFileOnOne(in *incident) {
-	if !in.replicated() {
-		return
-	}
-	in.allowExits()
-	n := in.victim(in.dc.servers)
-	in.crash(n)
-	in.carryOn()
-	in.writePeersFile(n, in.dc.servers)
-	in.operator.restart(n)
-	in.carryOn()
-}
-
 // copyDatacenter starts new servers with the configuration of the second datacenter. They
 // form a cluster of their own with the same name. Later the real servers restart.
 func copyDatacenter(in *incident) {

@@ -33,7 +33,8 @@ type node struct {
 	process atomic.Pointer[process] // nil while the agent is down
 	starts  atomic.Int64
 	wipes   atomic.Int64
-	mayExit atomic.Bool // a fault entitles the agent to stop by itself
+	mayExit atomic.Bool  // a fault entitles the agent to stop by itself
+	exit    atomic.Value // the error text with which it last did so
 }
 
 // A process is one run of an agent.
@@ -119,6 +120,7 @@ func (n *node) supervise(p *process) {
 
 func (n *node) exited(err error) {
 	n.note("%s exits: %v", n, err)
+	n.exit.Store(err.Error())
 	if !n.mayExit.Load() {
 		n.report(violation{staysUp, fmt.Sprintf("%s exits: %v", n, err)}, nil)
 	}

@@ -28,6 +28,10 @@ type Config struct {
 	// of its cluster may not have started yet.
 	HoldBootstrap bool
 
+	// MeetTimeout is how long a restarted server waits to hear of all voters in gossip
+	// before it campaigns. One of them may have recovered the cluster meanwhile.
+	MeetTimeout time.Duration
+
 	Recovery *Recovery // not nil: an operator has asked for a recovery
 	Mark     Mark      // the last result of Server.Mark before the restart, if any
 

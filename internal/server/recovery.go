@@ -98,6 +98,9 @@ const (
 func (s *Server) leaderWait() time.Duration { return 4 * s.electionTimeout() }
 
 func (s *Server) beginRecovery(now time.Duration) {
+	if s.inCluster() && s.cfg.MeetTimeout > 0 {
+		s.meetUntil = now + s.cfg.MeetTimeout
+	}
 	if s.cfg.Recovery != nil {
 		s.recovery = &recovery{epoch: s.raft.Epoch(), reports: map[raft.NodeID]report{}, nextSurvey: now, since: now}
 	}
@@ -296,8 +299,12 @@ func (s *Server) missedRecovery() bool { return s.raft.Fenced() || s.gossipEpoch
 
 // holdBack keeps this server from leading while another one should.
 func (s *Server) holdBack(now time.Duration) {
+	unknown := func(p raft.Peer) bool { _, known := s.memberOf(p.ID); return !known }
+	if s.meetUntil > 0 && (now >= s.meetUntil || s.raft.Leader() != "" || !slices.ContainsFunc(s.raft.Config().Voters, unknown)) {
+		s.meetUntil = 0
+	}
 	missed := s.missedRecovery()
-	s.raft.Abstain(missed || s.surveying() || s.loading.task != nil && s.loading.task != s.reading)
+	s.raft.Abstain(missed || s.meetUntil > 0 || s.surveying() || s.loading.task != nil && s.loading.task != s.reading)
 	if missed {
 		s.raft.StepDown(now)
 	}

@@ -66,8 +66,9 @@ type Server struct {
 
 	nextCleanup time.Duration // when the next slice of a cleanup is due
 
-	membersChanged bool       // since the last Status
-	gossipEpoch    raft.Epoch // the highest that gossip shows for this cluster
+	membersChanged bool          // since the last Status
+	meetUntil      time.Duration // see Config.MeetTimeout; 0 once the wait is over
+	gossipEpoch    raft.Epoch    // the highest that gossip shows for this cluster
 
 	published atomic.Pointer[state.View]
 	lease     atomic.Int64 // nanoseconds: View is current until then
@@ -153,6 +154,9 @@ func (s *Server) Tick(now time.Duration) {
 
 // Deadline returns when Tick is due next; 0 means at once.
 func (s *Server) Deadline() time.Duration {
+	if s.fatal != nil {
+		return raft.Never
+	}
 	if s.behind() {
 		return 0
 	}

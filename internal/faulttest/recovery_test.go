@@ -1,0 +1,229 @@
+package faulttest
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"praetor/internal/agent"
+)
+
+// These are the usual mistakes in a recovery. Where the servers can reach each other,
+// none may cost a write or stop a server.
+
+// recoverTwice runs the recovery on each survivor, as one would with peers.json.
+func recoverTwice(in *incident) {
+	if !in.replicated() {
+		return
+	}
+	servers := in.loseQuorum()
+	for _, n := range servers[:2] {
+		in.recoverAlone(n)
+	}
+	for _, n := range servers[:2] {
+		in.operator.restart(n)
+		in.sleep(pick(in.rng, 0, time.Second))
+	}
+	in.carryOn()
+	in.expectOneHistory(servers[:2]...)
+	in.replace(servers[2:]...)
+}
+
+// expectOneHistory checks that each server sees what was written through the others.
+func (in *incident) expectOneHistory(servers ...*node) {
+	for _, writer := range servers {
+		in.awaitLeader(writer)
+		key := "kv/history-" + in.random.UUID()
+		u := in.checks(linearizable)
+		u.at(writer).within(recoveryTime, func() { u.at(writer).put(key, "x") })
+		for _, n := range servers {
+			u.at(n).get(key + "?raw&consistent").is("x")
+		}
+	}
+}
+
+// peersFileOnOne tries to help a server that was down by listing all servers for it.
+func peersFileOnOne(in *incident) {
+	in.helpNeedlessly(func(n *node) { in.writePeersFile(n, in.dc.servers) })
+}
+
+// recoverNeedlessly runs the recovery on a server whose peers still have a leader.
+func recoverNeedlessly(in *incident) { in.helpNeedlessly(in.recoverAlone) }
+
+func (in *incident) helpNeedlessly(help func(*node)) {
+	if !in.replicated() {
+		return
+	}
+	n := in.victim(in.dc.servers)
+	in.crash(n)
+	in.carryOn()
+	help(n)
+	in.operator.restart(n)
+	in.carryOn()
+	in.expectOneHistory(in.dc.servers...)
+	in.expectFile(n, "peers.json.ignored")
+}
+
+func (in *incident) expectFile(n *node, name string) {
+	u := in.checks(documented)
+	u.within(time.Second, func() {
+		if _, err := os.Stat(n.path("data", "raft", name)); err != nil {
+			u.failf("%v", err)
+		}
+	})
+}
+
+// loseQuorumWithLaggard cuts the power of all servers. The first of the result has
+// missed the given number of writes to the returned key.
+func (in *incident) loseQuorumWithLaggard(writes int) (servers []*node, key string) {
+	laggard, key := in.victim(in.dc.servers), "kv/late-"+in.random.UUID()
+	in.crash(laggard)
+	for range writes {
+		in.checks(recovers).within(recoveryTime, func() { in.hurried().put(key, "x") })
+	}
+	return append([]*node{laggard}, without(in.loseQuorum(), laggard)...), key
+}
+
+// recoverLaggard chooses the wrong one of two survivors, and then the right one.
+func recoverLaggard(in *incident) {
+	if !in.replicated() {
+		return
+	}
+	servers, key := in.loseQuorumWithLaggard(1)
+	in.recoverAlone(servers[0])
+	servers[1].start()
+	servers[0].start()
+	in.sleep(20 * time.Second)
+	if len(servers) > 3 { // of three servers, these two are a majority
+		if r := in.at(servers[0]).send("GET", "status/leader", nil); r.body != `""`+"\n" && r.body != `""` {
+			in.checks(durable).failf("%v; want no leader, since %s has a newer log", r, servers[1])
+		}
+		servers[1].stop()
+		in.sleep(30 * time.Second)
+		in.recoverAlone(servers[1])
+		servers[1].start()
+	}
+	in.expectOneHistory(servers[:2]...)
+	in.at(servers[0]).checks(durable).get(key + "?raw").is("x")
+	in.replace(servers[2:]...)
+}
+
+// peersFileWithLaggard follows Consul's procedure. One survivor needs a snapshot.
+func peersFileWithLaggard(in *incident) {
+	servers, key := in.loseQuorumWithLaggard(2000)
+	for _, n := range servers[:2] {
+		in.writePeersFile(n, servers[:2])
+		n.start()
+		in.sleep(pick(in.rng, 0, 30*time.Second))
+	}
+	in.expectOneHistory(servers[:2]...)
+	in.at(servers[0]).checks(durable).get(key + "?raw").is("x")
+	in.expectFile(servers[0], "peers.json.applied")
+	in.expectFile(servers[1], "peers.json.applied")
+}
+
+// peersFileWithWiped lists all servers although two of them have lost their logs.
+func peersFileWithWiped(in *incident) {
+	servers := in.loseQuorum()
+	in.writePeersFile(servers[0], servers)
+	for _, n := range servers[1:] {
+		n.drive = newDrive()
+	}
+	in.operator.restartAll()
+	in.expectOneHistory(servers...)
+	in.operator.awaitHealth()
+}
+
+// reviveOldServers gives the servers that were thought lost their power back. For a
+// while they reach the client agents, but not the recovered server.
+func reviveOldServers(in *incident) {
+	if !in.replicated() {
+		return
+	}
+	in.allowExits()
+	servers := in.loseQuorum()
+	in.recoverAlone(servers[0])
+	in.operator.restart(servers[0])
+	in.awaitLeader(servers[0])
+	in.carryOn()
+	heal := in.partition(servers[:1], servers[1:], pick[uint16](in.rng, 0, 8300))
+	for _, n := range servers[1:] {
+		in.operator.restart(n)
+	}
+	in.sleep(pick(in.rng, 0, 3*time.Second, 10*time.Second))
+	heal()
+	in.carryOn()
+	in.replace(servers[1:]...)
+}
+
+// divergeOldServers lets the old servers accept writes before they meet anybody
+// else. Nothing can prevent that, but the writes must not be lost silently.
+func divergeOldServers(in *incident) {
+	servers := in.loseQuorum()
+	in.recoverAlone(servers[0])
+	servers[0].start()
+	in.awaitLeader(servers[0])
+	heal := in.partition(servers[1:], without(in.nodes, servers[1:]...), 0)
+	for _, n := range servers[1:] {
+		n.start()
+	}
+	in.expectDivergence(servers[0], servers[1:], heal)
+}
+
+// recoverTwiceApart recovers two servers that cannot reach each other. The later one wins.
+func recoverTwiceApart(in *incident) {
+	servers := in.loseQuorum()
+	heal := in.partition(servers[1:2], without(in.nodes, servers[1]), 0)
+	for _, n := range []*node{servers[1], servers[0]} {
+		in.recoverAlone(n)
+		n.start()
+		in.awaitLeader(n)
+	}
+	in.expectDivergence(servers[0], servers[1:2], heal)
+}
+
+// expectDivergence writes to both sides of a partition and heals it. The losers must
+// stop, also after a restart in isolation, and keep their write.
+func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) {
+	in.allowExits()
+	in.awaitLeader(losers[0])
+	in.at(winner).put("kv/side", "winner")
+	for i := range 20 { // the longer log must not win
+		in.at(losers[0]).put("kv/side", fmt.Sprint("loser-", i))
+	}
+	heal()
+	u := in.checks(durable)
+	for _, n := range losers {
+		u.within(recoveryTime, func() {
+			if text, _ := n.exit.Load().(string); n.up() || !strings.Contains(text, "remove the directory "+n.path("data", "raft")) {
+				u.failf("%s runs, or has stopped without advice: %q", n, text)
+			}
+		})
+		r := must(agent.OpenRecovery(n.path("data"), n.logDisk()))
+		var saved bytes.Buffer
+		check(r.Save(&saved))
+		r.Close()
+		if !bytes.Contains(gunzip(saved.Bytes()), []byte("loser-19")) {
+			u.failf("the data saved from %s lacks its last write", n)
+		}
+	}
+	heal = in.partition(losers, without(in.nodes, losers...), 0)
+	for _, n := range losers {
+		n.start()
+	}
+	in.sleep(5 * time.Second)
+	for _, mode := range []string{"stale", "consistent"} {
+		if r := u.at(losers[0]).send("GET", "kv/side?raw&"+mode, nil); !r.failed() {
+			u.failf("%v; want an error from a server that has missed a recovery", r)
+		}
+	}
+	heal()
+	in.replace(without(in.dc.servers, winner)...)
+	in.operator.restartAll()
+	in.operator.awaitHealth()
+	for _, n := range in.dc.nodes {
+		u.at(n).get("kv/side?raw").is("winner")
+	}
+}

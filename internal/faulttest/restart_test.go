@@ -1,0 +1,115 @@
+package faulttest
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+
+	"praetor/api"
+	"praetor/api/apitest"
+)
+
+// restartAlone starts one server after a power failure. It may reject stale reads,
+// but it must not deny a write that it has acknowledged.
+func restartAlone(in *incident) {
+	key, n := "kv/last-"+in.random.UUID(), in.leader
+	in.insist(func() { in.at(n).put(key, "last-write") })
+	in.at(n).get(key) // n has applied it
+	in.sleep(pick(in.rng, time.Millisecond, 2*time.Second))
+	in.powerOff(in.dc.servers...)
+	in.sleep(time.Minute)
+	n.start()
+	for _, via := range running(in.dc.nodes) {
+		u := in.at(via).checks(neverAbsent)
+		if r := u.send("GET", key+"?raw&stale", nil); !r.failed() {
+			r.is("last-write")
+		}
+		if r := u.send("GET", "snapshot?stale", nil); !r.failed() && !bytes.Contains(gunzip([]byte(r.ok().body)), []byte("last-write")) {
+			u.failf("the backup from %s lacks the last write", via)
+		}
+		if r := u.send("GET", key+"?max_stale=50s", nil); !r.failed() && in.replicated() {
+			u.checks(boundedStale).failf("%v; want an error, since the data is a minute old", r)
+		}
+	}
+}
+
+func gunzip(b []byte) []byte { return must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(b))))) }
+
+// readEverythingTooEarly restarts one server twice. First its disk proves that its whole
+// log is committed, so it serves. Then it does not, and every read of the state must fail.
+func readEverythingTooEarly(in *incident) {
+	n, u := in.leader, in.at(in.leader).checks(neverAbsent)
+	in.sleep(time.Second)
+	in.powerOff(in.dc.servers...)
+	in.sleep(time.Minute)
+	n.start()
+	r := u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).is(in.dc.name).hasHeader("X-Consul-KnownLeader", "false")
+	if age, _ := time.ParseDuration(r.header.Get("X-Consul-LastContact") + "ms"); age < time.Minute || age > 2*time.Minute {
+		u.failf("the age is %v, want a little over a minute", age)
+	}
+	u.sendDNS("baseline.service", dns.TypeA).is(baselineAddress)
+
+	n.stop()
+	check(n.drive.mount().Remove("committed"))
+	n.start()
+	in.sleep(10 * time.Second)
+	// These describe the agent or the Raft configuration, not the replicated state.
+	exempt := []string{"agent/", "status/", "event/", "acl/", "catalog/datacenters", "coordinate/datacenters", "operator/raft/configuration", "operator/wan", "operator/datacenter", "internal/ui/gossip"}
+	for _, route := range api.New(api.Config{Store: apitest.NewStore()}).Routes() {
+		path, ok := strings.CutPrefix(route.Path, "/v1/")
+		if !ok || route.Methods[0].Name != "GET" || slices.ContainsFunc(exempt, func(p string) bool { return strings.HasPrefix(path, p) }) {
+			continue
+		}
+		if strings.HasSuffix(path, "/") {
+			path += "11111111-1111-4111-8111-111111111111"
+		}
+		for _, query := range []string{"?stale", "?stale&cached", "?stale&index=1&wait=1s"} {
+			if r := u.hurried().send("GET", path+query, nil); r.status == 200 || r.status == 404 {
+				u.failf("%v; want an error", r)
+			}
+		}
+	}
+	for _, via := range running(in.dc.nodes) {
+		u.at(via).send("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).code(500)
+		for _, name := range []string{"baseline.service", "baseline.node", "baseline.query", "1.2.0.192.in-addr.arpa."} {
+			u.at(via).sendDNS(name, map[bool]uint16{false: dns.TypeA, true: dns.TypePTR}[strings.HasSuffix(name, ".")]).code(500)
+		}
+	}
+	u.send("GET", "operator/raft/configuration?stale", nil).has("Servers.#", len(in.dc.servers))
+}
+
+// boundDNS checks dns_config.allow_stale and max_stale at a server, at a client agent
+// and in the other datacenter, while only one server of dc1 runs.
+func boundDNS(in *incident) {
+	server, other := in.dc.servers[0], in.dcs[1]
+	agents := []*node{server, in.dc.nodes[len(in.dc.nodes)-1], other.nodes[len(other.nodes)-1]}
+	for _, c := range []struct {
+		config object
+		status int
+	}{
+		{object{}, 200},
+		{object{"max_stale": "5s"}, 500},
+		{object{"allow_stale": false}, 500},
+	} {
+		for _, n := range agents {
+			n.stop()
+			n.config["dns_config"], n.config["discovery_max_stale"] = c.config, "1h"
+		}
+		in.operator.restartAll()
+		in.operator.awaitHealth()
+		for _, status := range []int{200, c.status} {
+			for _, n := range agents {
+				u := in.at(n).checks(boundedStale)
+				u.within(5*time.Second, func() { u.sendDNS("baseline.service.dc1.consul.", dns.TypeA).code(status) })
+				u.within(5*time.Second, func() { u.sendDNS("baseline.query.dc1.consul.", dns.TypeA).code(status) })
+			}
+			in.powerOff(running(in.dc.servers[1:])...)
+			in.sleep(6 * time.Second)
+		}
+	}
+}
