@@ -174,7 +174,7 @@ func (a *API) serve(c *call, route *route) (status int) {
 	}
 	whole := false
 	defer func() { c.endCompression(whole) }()
-	status = c.answer(c.translated(value))
+	status = c.answer(c.translated(value, a.cfg.Datacenter))
 	whole = true
 	return status
 }

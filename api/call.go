@@ -77,11 +77,13 @@ const maxWarnings = 4
 // warn tells the client something about a request that is carried out. It is a
 // header, because the body must be the same as Consul's.
 func (c *call) warn(text string) {
-	warning := "299 praetor " + strconv.QuoteToASCII(text)
+	warning := warningHeader(text)
 	if said := c.w.Header().Values("Warning"); len(said) < maxWarnings && !slices.Contains(said, warning) {
 		c.w.Header().Add("Warning", warning)
 	}
 }
+
+func warningHeader(text string) string { return "299 praetor " + strconv.QuoteToASCII(text) }
 
 // answer writes the value that a handler returned, and returns the status. nil
 // becomes an empty body.

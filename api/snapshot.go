@@ -5,9 +5,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"hash"
 	"io"
+	"strconv"
 	"time"
 
 	"praetor/api/archive"
@@ -68,12 +70,13 @@ const (
 // last write restores it. If the answer is an error, nothing has changed,
 // unless the outcome of that last write is unknown.
 func (a *API) snapshotRestore(c *call) (any, error) {
-	u := newUpload(a.cfg.Store.Level(), a.cfg.Seed())
+	to := state.Target{Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.Secondary()}
+	u := newUpload(a.cfg.Store.Level(), to, a.cfg.Seed())
 	var failed error
 	_, err := archive.Scan(c.r.Body, func(saved io.Reader, size int64) error {
 		saved, size, old, err := consul.Convert(saved, size)
-		if old != nil && len(old.Notes) > 0 {
-			c.warn("Consul has saved this, and not all of it is taken over: 'praetor snapshot inspect' tells what is not")
+		if old != nil {
+			u.notes = old.Notes
 		}
 		if err != nil {
 			failed = Invalidf("restore: %v", err)
@@ -87,6 +90,9 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 		failed = Invalidf("restore: %v", err)
 	case failed == nil:
 		failed = a.restore(c, u)
+	}
+	if failed == nil {
+		c.reportRestore(u.notes)
 	}
 	if failed != nil && u.size > 0 {
 		// Every server holds the parts that have arrived. The leader would
@@ -103,6 +109,8 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 type upload struct {
 	id, size uint64 // size is the number of bytes sent so far
 	sum      hash.Hash
+	level    state.Level  // of the oldest server
+	notes    []state.Note // how the result differs from the archive
 
 	begin func(id, size uint64) []byte // nil: the first part begins the upload
 	part  func(id, offset uint64, data []byte) []byte
@@ -113,14 +121,19 @@ type upload struct {
 
 // newUpload returns an upload that uses the newest commands that all servers
 // know.
-func newUpload(level state.Level, random [32]byte) *upload {
-	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, sum: sha256.New()}
+func newUpload(level state.Level, to state.Target, random [32]byte) *upload {
+	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, sum: sha256.New(), level: level}
 	if level < state.BackupLevel {
 		u.begin, u.part, u.last, u.abort = state.BeginRestoreCommand, state.RestorePartCommand, state.CommitRestoreCommand, state.AbortRestoreCommand
 		return u
 	}
 	u.part, u.whole, u.abort = state.BackupPartCommand, state.WholeBackupCommand, state.AbortBackupCommand
-	u.last = func(id uint64, _ [sha256.Size]byte) []byte { return state.RestoreBackupCommand(id) }
+	u.last = func(id uint64, _ [sha256.Size]byte) []byte {
+		if level < state.MergeLevel {
+			return state.RestoreBackupCommand(id)
+		}
+		return state.MergeBackupCommand(id, to)
+	}
 	return u
 }
 
@@ -168,14 +181,63 @@ func (a *API) restore(c *call, u *upload) error {
 	ctx, cancel := context.WithTimeout(c.r.Context(), readTimeout)
 	defer cancel()
 	for {
-		if ok, err := a.write(c, u.last(u.id, sum)); ok || err != nil {
+		before := a.cfg.Store.View()
+		switch res, err := a.cfg.Store.Write(c.r.Context(), u.last(u.id, sum)); {
+		case err != nil:
 			return err
+		case res.Err != "":
+			return Invalidf("%s", res.Err)
+		case res.OK:
+			u.notes = append(u.notes, notesOf(res, u.level, before)...)
+			return nil
 		}
 		select { // the leader is still reading the state
 		case <-time.After(restoreRetry):
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+}
+
+// notesOf returns the report of a restore that has succeeded. The commands of older
+// levels make none, so their known faults are listed for the state before the restore.
+func notesOf(res state.Result, level state.Level, before *state.View) (notes []state.Note) {
+	if level >= state.MergeLevel {
+		if err := json.Unmarshal(res.Data, &notes); err != nil {
+			return []state.Note{{What: "the report of the restore cannot be read: " + err.Error()}}
+		}
+		return notes
+	}
+	report := state.Report{}
+	sessions, _ := before.KV.Sessions(nil)
+	for _, x := range sessions {
+		for _, key := range before.KV.Held(x.ID) {
+			report.Add(key, "locked key not kept: it has the backup's value, or is deleted")
+		}
+	}
+	what := "a server runs an older release, so this restore cannot list all that it skipped"
+	if level < state.BackupLevel {
+		what += "; sessions, locks and the nodes of agents are those of the backup"
+	} else if before.ACL.Used() {
+		what += "; tokens and policies are left out if the backup is from a secondary datacenter"
+	}
+	return append(report.Notes(), state.Note{What: what + ". Upgrade all servers and restore again for a full report"})
+}
+
+// maxNotes bounds the headers of a restore's response. Only a Consul backup with many
+// different invalid records has more notes.
+const maxNotes = 64
+
+// reportRestore sends each note as a Warning header, because clients expect an empty
+// body. The count tells them that no warning means nothing to report.
+func (c *call) reportRestore(notes []state.Note) {
+	h := c.w.Header()
+	h.Set("X-Praetor-Restore-Notes", strconv.Itoa(len(notes)))
+	if more := len(notes) - maxNotes; more > 0 { // those of the import come first
+		notes = append(notes[more:], state.Note{What: fmt.Sprintf("%d more notes: 'praetor snapshot inspect' lists them", more)})
+	}
+	for _, n := range notes {
+		h.Add("Warning", warningHeader(n.String()))
 	}
 }
 

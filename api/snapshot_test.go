@@ -77,7 +77,7 @@ type slowReader struct {
 
 func (s *slowReader) Write(ctx context.Context, cmd []byte) (state.Result, error) {
 	const head = 3 // the level, the kind and the operation
-	if bytes.HasPrefix(cmd, state.RestoreBackupCommand(1)[:head]) && s.left > 0 {
+	if bytes.HasPrefix(cmd, state.MergeBackupCommand(1, state.Target{})[:head]) && s.left > 0 {
 		s.left--
 		return state.Result{}, nil
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"net/http"
+	"strings"
 
 	"praetor/catalog"
 )
@@ -31,65 +32,61 @@ func TranslateAddresses(datacenter string, h http.Handler) http.Handler {
 }
 
 // translated returns an answer with translated addresses, if the client wants them.
-// It may change value.
-func (c *call) translated(value any) any {
-	own := c.r.Header.Get(headerTranslate)
-	if own == "" {
+// It may change value. The datacenter whose catalog answered decides, not the Datacenter
+// of each node, which is out of date after a rename.
+func (c *call) translated(value any, datacenter string) any {
+	if e, ok := value.(QueryExecution); ok {
+		datacenter = e.Datacenter // it may have failed over
+	}
+	if own := c.r.Header.Get(headerTranslate); own == "" || strings.EqualFold(own, datacenter) {
 		return value
 	}
 	switch v := value.(type) {
 	case []Node:
 		for i := range v {
-			v[i].translate(own)
+			v[i].translate()
 		}
 	case *NodeServices:
-		if v == nil || !v.Node.translate(own) {
+		if v == nil {
 			break
 		}
+		v.Node.translate()
 		for id, s := range v.Services {
 			s.translate()
 			v.Services[id] = s
 		}
 	case NodeServiceList:
-		if v.Node == nil || !v.Node.translate(own) {
+		if v.Node == nil {
 			break
 		}
+		v.Node.translate()
 		for i := range v.Services {
 			v.Services[i].translate()
 		}
 	case []CatalogService:
 		for i := range v {
-			v[i].translate(own)
+			v[i].translate()
 		}
 	case entryList:
 		for i := range v {
 			n, s := Node(*v[i].Node), *v[i].Service
-			if n.translate(own) {
-				there := Service{Address: s.Address, Port: s.Port, TaggedAddresses: s.TaggedAddresses}
-				there.translate()
-				s.Address, s.Port = there.Address, there.Port
-				v[i].Node, v[i].Service = (*catalog.Node)(&n), &s
-			}
+			n.translate()
+			there := Service{Address: s.Address, Port: s.Port, TaggedAddresses: s.TaggedAddresses}
+			there.translate()
+			s.Address, s.Port = there.Address, there.Port
+			v[i].Node, v[i].Service = (*catalog.Node)(&n), &s
 		}
 	case QueryExecution:
 		for i := range v.Nodes {
-			if v.Nodes[i].Node.translate(own) {
-				v.Nodes[i].Service.translate()
-			}
+			v.Nodes[i].Node.translate()
+			v.Nodes[i].Service.translate()
 		}
 	}
 	return value
 }
 
-// translate translates the address of a node, unless it is in the own datacenter. It
-// reports whether the node is in another one.
-func (n *Node) translate(own string) bool {
-	if n.Datacenter == own || n.Datacenter == "" {
-		return false
-	}
-	n.Address = cmp.Or(n.TaggedAddresses[tagWAN], n.Address)
-	return true
-}
+// translate translates the address of a node in another datacenter.
+func (n *Node) translate() { n.Address = cmp.Or(n.TaggedAddresses[tagWAN], n.Address) }
 
 // translate translates the address of a service in another datacenter.
 func (s *Service) translate() {
@@ -97,10 +94,7 @@ func (s *Service) translate() {
 	s.Address, s.Port = cmp.Or(outside.Address, s.Address), cmp.Or(outside.Port, s.Port)
 }
 
-func (s *CatalogService) translate(own string) {
-	if s.Datacenter == own || s.Datacenter == "" {
-		return
-	}
+func (s *CatalogService) translate() {
 	outside := s.ServiceTaggedAddresses[tagWAN]
 	s.Address = cmp.Or(s.TaggedAddresses[tagWAN], s.Address)
 	s.ServiceAddress, s.ServicePort = cmp.Or(outside.Address, s.ServiceAddress), cmp.Or(outside.Port, s.ServicePort)

@@ -1,43 +1,95 @@
 package kv
 
 import (
+	"bytes"
 	"strings"
 
 	"praetor/internal/radix"
 )
 
-// Restore returns s with the keys of saved instead of its own. LoadKeys must
-// have read saved with the same index, which is newer than everything in s.
-// Restore takes time in proportion to the locks, not to the keys.
+// Merge returns s with the keys of saved instead of its own, except for the keys
+// that live sessions use. LoadKeys must have read saved with the same index, which
+// is newer than everything in s. Merge takes time in proportion to the locks, not
+// to the keys.
 //
-// The sessions of s stay, because they are about the clients of today. They keep
-// their locks. A saved lock does not come back, because its holder is gone:
+// A lock's value usually names its holder, so a locked key stays as it is, with its
+// value, flags and indexes. So does the holder list of a semaphore that is in use.
+// A saved lock does not come back:
 //
-//	key     now       saved                         restored
-//	a       -         1                             1
-//	b       2         -                             -
-//	lock    3, by s   0                             0, by s
-//	other   4, by s   -                             -, in the lock-delay of s
-//	old     -         5, by t                       5
-//	member  -         6, by t, with BehaviorDelete  -
+//	key        now       saved                         merged
+//	a          -         1                             1
+//	b          2         -                             -
+//	lock       3, by s   0                             3, by s
+//	sem/s      4, by s   -                             4, by s
+//	sem/.lock  [s]       [t]                           [s]
+//	old        -         5, by t                       5
+//	member     -         6, by t, with BehaviorDelete  -
 //
-// The new State does not know which keys the restore deleted, so Changes starts
-// again with all existing keys. Restore returns the timers that begin. It wakes
-// nobody: publish the new State, and then call AbandonKeys on s.
-func (s *State) Restore(index uint64, saved *State) (*State, []Timer) {
+// Merge calls note for each key that does not end up as it was saved. The new State
+// does not know which keys were deleted, so Changes starts again with all existing
+// keys. Merge wakes nobody: publish the new State, and then call AbandonKeys on s.
+func (s *State) Merge(index uint64, saved *State, note func(key, what string)) *State {
+	t := s.beginRestore(index, saved, note)
+	keep := func(e *Entry, what string) {
+		old := t.Get(e.Key)
+		if old == e {
+			return
+		}
+		t.entries.Insert(e.Key, e)
+		if old == nil || old.Flags != e.Flags || !bytes.Equal(old.Value, e.Value) || saved.holder(e.Key) != e.Session {
+			note(e.Key, what)
+		}
+	}
+	for row := range s.sessions.held.All("", nil) {
+		id, key, _ := strings.Cut(row, radix.Separator)
+		locked, _ := s.Get(key, nil)
+		keep(locked, "key kept: a live session holds its lock")
+		if prefix, contends := strings.CutSuffix(key, id); contends {
+			if holders, _ := s.Get(prefix+semaphoreKey, nil); holders != nil {
+				keep(holders, "key kept: it lists the holders of a semaphore that is in use")
+			}
+		}
+	}
+	return t.Commit()
+}
+
+// semaphoreKey is where a semaphore lists its holders. In Consul's recipe, each
+// contender locks PREFIX/SESSION, and the list is the unlocked key PREFIX/.lock.
+const semaphoreKey = ".lock"
+
+// beginRestore returns a transaction on the sessions of s and the keys of saved, in
+// which no key is locked.
+func (s *State) beginRestore(index uint64, saved *State, note func(key, what string)) *Txn {
 	next := &State{entries: saved.entries, deleted: tombstones{tombs: radix.New[uint64](), floor: index}, sessions: s.sessions}
 	t := next.Txn()
 	t.date(index)
 	for row := range saved.sessions.held.All("", nil) {
 		id, key, _ := strings.Cut(row, radix.Separator)
-		if x, _ := saved.Session(id, nil); x.Behavior == BehaviorDelete && s.holder(key) == "" {
-			t.entries.Delete(key)
-			continue
+		if s.holder(key) == "" {
+			if x, _ := saved.Session(id, nil); x.Behavior == BehaviorDelete {
+				t.entries.Delete(key)
+				note(key, "key left out: it is deleted with a session that no longer holds it")
+				continue
+			}
+			note(key, "key restored unlocked: its session no longer holds it")
 		}
 		free := *t.Get(key)
 		free.Session = ""
 		t.entries.Insert(key, &free)
 	}
+	return t
+}
+
+// Restore is the predecessor of [State.Merge], and applies the log entries of older
+// releases. A locked key gets the saved value, or is deleted:
+//
+//	key     now       saved   restored
+//	lock    3, by s   0       0, by s
+//	other   4, by s   -       -, in the lock-delay of s
+//
+// Restore returns the timers that begin.
+func (s *State) Restore(index uint64, saved *State) (*State, []Timer) {
+	t := s.beginRestore(index, saved, func(string, string) {})
 	for row := range s.sessions.held.All("", nil) {
 		id, key, _ := strings.Cut(row, radix.Separator)
 		if e := t.Get(key); e != nil {

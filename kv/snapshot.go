@@ -82,7 +82,7 @@ func (s *State) counts() [9]uint64 {
 // so r should be buffered.
 func Load(r io.Reader) (*State, error) { return LoadKeys(r, 0) }
 
-// LoadKeys is Load for State.Restore. Unless index is 0, every key gets this
+// LoadKeys is Load for State.Merge. Unless index is 0, every key gets this
 // index.
 func LoadKeys(r io.Reader, index uint64) (*State, error) {
 	l := &loader{src: r, txn: New().Txn(), keysAt: index}

@@ -32,16 +32,28 @@ func (s Snapshot) Save(ctx context.Context, stale bool, w io.Writer) error {
 // Everything that is not in the archive is deleted. If there is an error,
 // nothing has changed, unless the answer was lost on its way.
 func (s Snapshot) Restore(ctx context.Context, r io.Reader) error {
+	_, err := s.RestoreWithReport(ctx, r)
+	return err
+}
+
+// RestoreWithReport is Restore. It also returns one line for each kind of data that
+// the restore left out, or kept from the present state.
+func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []string, err error) {
 	const path = "/v1/snapshot"
 	resp, err := s.exchange(ctx, "PUT", path, nil, r)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	if b, err := io.ReadAll(io.LimitReader(resp.Body, 200)); err != nil || len(b) > 0 {
-		return fmt.Errorf("PUT %s: what answers here is no agent, and nothing was restored: it says %q", path, b)
+		return nil, fmt.Errorf("PUT %s: what answers here is no agent, and nothing was restored: it says %q", path, b)
 	}
-	return nil
+	notes = warningsOf(resp.Header)
+	if resp.Header.Get("X-Praetor-Restore-Notes") == "" {
+		notes = append(notes, "the server runs an older release that does not report what it skips: locked keys may have "+
+			"changed, and tokens may be missing. Upgrade all servers and restore again")
+	}
+	return notes, nil
 }
 
 // exchange sends a request without holding the bodies in memory. The caller

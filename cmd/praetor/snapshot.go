@@ -125,8 +125,9 @@ moves backwards, and an error means that nothing has changed.
     $ praetor snapshot restore backup.snap
     Restored snapshot
 
-What is about who lives now stays as it is: the servers, the nodes that have
-an agent with their services, and sessions with the locks that they hold.`,
+What has a live owner stays as it is: the servers, the nodes of agents with
+their services, and sessions with their locked keys, semaphores and prepared
+queries. The output lists everything that was kept or left out.`,
 	options: func(*flag.FlagSet) action {
 		return func(ctx context.Context, c *invocation) error {
 			if len(c.args) != 1 {
@@ -137,15 +138,15 @@ an agent with their services, and sessions with the locks that they hold.`,
 				return err
 			}
 			defer f.Close()
-			found, err := inspect(c.args[0], inspectOptions{})
-			if err != nil {
+			if _, err := inspect(c.args[0], inspectOptions{}); err != nil {
 				return fmt.Errorf("restore: %w", err)
 			}
-			if err := c.client.Snapshot.Restore(ctx, f); err != nil {
+			notes, err := c.client.Snapshot.RestoreWithReport(ctx, f)
+			if err != nil {
 				return err
 			}
 			fmt.Fprintln(c.stdout, "Restored snapshot")
-			printNotes(c, found.Notes)
+			printNotes(c, notes)
 			return nil
 		}
 	},

@@ -85,10 +85,10 @@ const defaultDepth = 2
 // inspection is the result of the command. The JSON has Consul's names.
 type inspection struct {
 	Meta        archive.Meta
-	Program     string        `json:",omitempty"` // that saved it, if it is another one
-	Notes       []consul.Note `json:",omitempty"` // what of it cannot be taken over as it is
-	StatsKV     []keyGroup    `json:",omitempty"`
-	TotalSizeKV int           `json:",omitempty"`
+	Program     string       `json:",omitempty"` // that saved it, if it is another one
+	Notes       []state.Note `json:",omitempty"` // what of it cannot be taken over as it is
+	StatsKV     []keyGroup   `json:",omitempty"`
+	TotalSizeKV int          `json:",omitempty"`
 }
 
 // keyGroup is a group of keys whose paths begin with the same parts.
@@ -145,8 +145,8 @@ func groupKeys(entries []*kv.Entry, depth int) []keyGroup {
 	})
 }
 
-// printNotes tells what does not come over from another program's snapshot.
-func printNotes(c *invocation, notes []consul.Note) {
+// printNotes lists what a restore does not take over as the snapshot has it.
+func printNotes[Note any](c *invocation, notes []Note) {
 	if len(notes) > 0 {
 		fmt.Fprintln(c.stdout, "\nNot all of it is taken over as it is:")
 	}

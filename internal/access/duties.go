@@ -84,7 +84,12 @@ func (g *Guard) SetUp(ctx context.Context) error {
 	if g.setUp.Load() == g.Store.View().ACL.First || g.Secondary() || secret == "" && g.KeepFirst == nil {
 		return nil
 	}
-	missing := func(s *acl.State) bool { return s.Bootstrap == 0 || s.BySecret(secret, nil) == nil }
+	missing := func(s *acl.State) bool {
+		if secret == "" {
+			return s.Bootstrap == 0
+		}
+		return s.ResetIndex() == 0 || s.BySecret(secret, nil) == nil // a former secondary may have copied it
+	}
 	if err := g.Confirm(ctx); err != nil {
 		return err
 	}
@@ -125,17 +130,27 @@ func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 	if err := g.Confirm(ctx); err != nil {
 		return nil, err
 	}
-	s, after := g.Store.View().ACL, uint64(0)
-	if path := filepath.Join(g.Dir, resetFile); g.Dir != "" && s.Bootstrap > 0 {
-		if text, err := os.ReadFile(path); err == nil {
-			after, _ = strconv.ParseUint(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), 10, 64)
-			g.Log.Warn("acl: found the file that allows another bootstrap", "index", after, "expected", s.Bootstrap, "removed", os.Remove(path) == nil)
-		}
+	s := g.Store.View().ACL
+	if index := s.ResetIndex(); index > 0 && !g.takeReset(resetFile, index) {
+		return nil, s.NoBootstrap() // anybody may ask, so a refusal stays out of the log
 	}
-	if after != s.Bootstrap { // anybody may ask, so a refusal stays out of the log
-		return nil, s.NoBootstrap()
+	return g.bootstrap(ctx, t, s.Bootstrap)
+}
+
+// takeReset removes a file from the data directory, and reports whether it held the
+// index. With such a file, an operator who has access to the server overrides a safeguard once.
+func (g *Guard) takeReset(name string, index uint64) bool {
+	if g.Dir == "" {
+		return false
 	}
-	return g.bootstrap(ctx, t, after)
+	path := filepath.Join(g.Dir, name)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	found, _ := strconv.ParseUint(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), 10, 64)
+	g.Log.Warn("acl: found a reset file", "file", name, "index", found, "expected", index, "removed", os.Remove(path) == nil)
+	return found == index
 }
 
 func (g *Guard) bootstrap(ctx context.Context, t *acl.Token, after uint64) (acl.Row, error) {

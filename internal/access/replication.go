@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"strconv"
 	"sync"
@@ -82,7 +83,11 @@ func (g *Guard) replicate(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			if c.problem != err.Error() || c.current.After(c.failed) {
-				g.Log.Warn("acl: cannot copy from the primary datacenter", "datacenter", g.Primary, "error", err)
+				level := slog.LevelWarn
+				if errors.Is(err, errUnrelated) {
+					level = slog.LevelError
+				}
+				g.Log.Log(ctx, level, "acl: cannot copy from the primary datacenter", "datacenter", g.Primary, "error", err)
 			}
 			c.failed, c.problem = g.Now(), err.Error()
 		}
@@ -90,7 +95,31 @@ func (g *Guard) replicate(ctx context.Context) {
 	}
 }
 
-var errNoReplicationToken = errors.New("acl.tokens.replication is not set")
+var (
+	errNoReplicationToken = errors.New("acl.tokens.replication is not set")
+	errUnrelated          = errors.New("replication is paused, because the primary datacenter appears to have been rebuilt")
+)
+
+// copyResetFile, in the leader's data directory, lets replication discard the copy
+// if it has the copy's index.
+const copyResetFile = "acl-replication-reset"
+
+// checkLoss returns an error if copying e would destroy what may be the last copy of
+// the tokens and policies.
+func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
+	loss := s.LossBy(e)
+	if loss.Unrelated && !g.takeReset(copyResetFile, s.Copy.Index) {
+		return fmt.Errorf("%w: it lacks %d of the %d tokens, policies and roles that were copied from it. "+
+			"To keep them, run 'praetor snapshot save' in %s and 'praetor snapshot restore' in %s. "+
+			"To delete them, write %d into the file %s in the data directory of %s",
+			errUnrelated, loss.Deleted, loss.Deleted+loss.Remaining, g.Datacenter, g.Primary, s.Copy.Index, copyResetFile, g.Node)
+	}
+	if loss.Deleted > loss.Remaining {
+		g.Log.Warn("acl: replication deletes most tokens, policies and roles, because the primary datacenter does not have them",
+			"datacenter", g.Primary, "deleted", loss.Deleted, "remaining", loss.Remaining)
+	}
+	return nil
+}
 
 // copyOnce waits for a change in the primary, and copies it. It reports whether
 // the copy is then at least as new as the primary was at the call.
@@ -116,7 +145,10 @@ func (g *Guard) copyOnce(ctx context.Context) (same bool, err error) {
 	}
 	if !leading {
 		pause(ctx, 2*copyPause) // for the leader to copy it
-		return g.Store.View().ACL.Copy.Index >= e.Index, nil
+		return g.Store.View().ACL.Copy.Index >= e.Index && e.Index >= have.Index, nil
+	}
+	if err := g.checkLoss(s, e); err != nil {
+		return false, err
 	}
 	// s is from before the question. If another leader has copied since, its
 	// export may be the newer one, and the first command fails.

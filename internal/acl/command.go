@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -120,8 +121,13 @@ func (s *State) Apply(index uint64, c Command) (next *State, n Notifier, err err
 
 // NoBootstrap is the error of a second bootstrap. Tools read its number.
 func (s *State) NoBootstrap() error {
-	return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", ErrDenied, s.Bootstrap)
+	return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", ErrDenied, s.ResetIndex())
 }
+
+// ResetIndex returns the number that allows another bootstrap, or 0 if anybody may
+// bootstrap. A secondary datacenter that becomes the primary has never been
+// bootstrapped, but it already has data to protect.
+func (s *State) ResetIndex() uint64 { return cmp.Or(s.Bootstrap, s.Copied) }
 
 // write checks and stores a row that a user has written.
 func (t *txn) write(s *State, r Row, update bool) error {

@@ -66,6 +66,35 @@ func (s *State) NextCopy(e Export) (c Command, last bool) {
 	return c, true
 }
 
+// A Loss is what copying an export would do to the rows that are not built in.
+type Loss struct {
+	Deleted, Remaining int
+	// Unrelated means that the export does not continue the history that was copied so
+	// far: the primary was rebuilt, and the copy may be the only one left.
+	Unrelated bool
+}
+
+// LossBy compares s with an export. Within one history the index never decreases, not
+// even by a restore, and at least the replication token is in both sets of tokens.
+func (s *State) LossBy(e Export) (l Loss) {
+	exported := map[string]bool{}
+	for _, o := range e.Rows {
+		exported[RefOf(o.Row).key()] = true
+	}
+	for _, o := range s.Export(e.Tokens, nil).Rows {
+		switch ref := RefOf(o.Row); {
+		case builtIn(ref.ID):
+		case exported[ref.key()]:
+			l.Remaining++
+		default:
+			l.Deleted++
+		}
+	}
+	disjoint, rewound := l.Remaining == 0 && e.Tokens && s.Copy.Tokens, e.Index < s.Copy.Index
+	l.Unrelated = l.Deleted > l.Remaining && (disjoint || rewound)
+	return l
+}
+
 // copy applies an OpCopy, unless another one came in between: a late
 // command of a former leader would bring deleted tokens back.
 func (t *txn) copy(c Command) error {

@@ -54,9 +54,8 @@ func Load(src io.Reader) (*State, error) {
 	return nil, fmt.Errorf("acl: load tokens and policies: %w", err)
 }
 
-// Restore returns the state that replaces s when a backup is restored at that
-// index. A backup from before the first token changes nothing: it would let
-// anybody bootstrap again, and so take the cluster.
+// Restore is the predecessor of [State.Merge], and applies the log entries of older
+// releases. It ignores a backup without a bootstrap, even one of a secondary datacenter.
 func (s *State) Restore(index uint64, saved *State) (*State, Notifier) {
 	if !saved.Used() || s.Used() && s.Bootstrap > 0 && saved.Bootstrap == 0 {
 		return s, abandoned{}

@@ -61,6 +61,7 @@ func (a *Agent) serveServers(ctx context.Context, l net.Listener, users http.Han
 	} else {
 		a.goRun(func() { a.reportUnguarded(ctx) })
 	}
+	a.goRun(func() { a.adoptExternalNodes(ctx) })
 	answers = transport.ReportLeader(func() (string, time.Duration) {
 		st := a.driver.server.Status()
 		return st.Address, a.driver.Now() - st.LeaderSince

@@ -100,8 +100,12 @@ func (r *reader) readService(n *node, f fields) {
 func (r *reader) readCheck(n *node, f fields) {
 	c := f.inner("Check")
 	id := c.text("CheckID")
-	if c == nil || n.agent && id == catalog.SerfHealth {
+	switch {
+	case c == nil, id == catalog.SerfHealth && c.text("Status") == catalog.Passing:
 		return
+	case id == catalog.SerfHealth:
+		id = FailedCheck
+		r.note(n.name, "node had failed: it stays unhealthy until its agent joins")
 	}
 	r.register("check", id, catalog.Registration{Node: catalog.Node{Node: n.name}, SkipNodeUpdate: true, Checks: []catalog.Check{{
 		Node: n.name, CheckID: id, Name: c.text("Name"), Status: c.text("Status"), Notes: c.text("Notes"),

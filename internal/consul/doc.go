@@ -23,11 +23,12 @@
 //   - The agents of the old cluster are gone, and come one by one. Until then what
 //     they registered stays findable with its last state: their nodes lose the check
 //     serfHealth, which only gossip can keep, and get the metadata [Imported].
+//     A node that had failed gets the critical check [FailedCheck].
 //   - Sessions end, as they do at every restore, and the keys that they have locked
 //     are free: a holder takes its lock again, from this cluster.
 //   - Tokens come over with their secrets, policies, roles and auth methods.
 //   - What has no counterpart here is left out: the service mesh, peers.
 //     Nothing of it is shown, for some of it is secret.
 //
-// Every difference is counted in a [Note], unless nobody can miss it.
+// Every difference is counted in a [state.Note], unless nobody can miss it.
 package consul

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"praetor/catalog"
@@ -18,6 +16,11 @@ import (
 // yet. An agent that joins under the node's name takes the node over, without it.
 const Imported = "imported-from"
 
+// FailedCheck is the ID of a critical check on a node that had failed in the old
+// cluster. It cannot be serfHealth, which marks the nodes that gossip knows. The node's
+// agent removes it when it returns, like every check that it does not define.
+const FailedCheck = "imported-serfHealth"
+
 // State is what a cluster can go on with.
 type State struct {
 	Index     uint64 // of Consul's log; all that is here is as new as that
@@ -25,28 +28,7 @@ type State struct {
 	Catalog   *catalog.State
 	ACL       *acl.State
 	Autopilot *state.AutopilotConfig // nil: it was never set
-	Notes     []Note
-}
-
-// A Note tells what was not taken over as it was.
-type Note struct {
-	What  string // in the singular: "key is too long, and left out"
-	Count int
-	Names []string // the first of them, if they have names
-}
-
-// maxNames is how many names a Note has.
-const maxNames = 10
-
-func (n Note) String() string {
-	s := fmt.Sprintf("%d x %s", n.Count, n.What)
-	if len(n.Names) > 0 {
-		s += ": " + strings.Join(n.Names, ", ")
-	}
-	if more := n.Count - len(n.Names); more > 0 && len(n.Names) > 0 {
-		s += fmt.Sprintf(" and %d more", more)
-	}
-	return s
+	Notes     []state.Note           // what was not taken over as it was
 }
 
 // reader makes the stores of the records.
@@ -55,7 +37,7 @@ type reader struct {
 	records map[kind][][]byte
 	catalog *catalog.Txn
 	nodes   map[string]*node // by name in lower case
-	notes   map[string]*Note
+	notes   state.Report
 	state   State
 }
 
@@ -68,7 +50,7 @@ func Read(saved []byte) (*State, error) {
 	}
 	r := &reader{
 		index: max(index, 1), records: records, catalog: catalog.New().Txn(),
-		nodes: map[string]*node{}, notes: map[string]*Note{},
+		nodes: map[string]*node{}, notes: state.Report{},
 	}
 	r.readCatalog()
 	entries := r.readKeys()
@@ -87,27 +69,18 @@ func Read(saved []byte) (*State, error) {
 	}
 	for k, all := range records { // unordered: fills a map
 		if strings.IndexByte(taken+unmissed, byte(k)) < 0 {
-			r.notes[k.String()] = &Note{What: k.String() + " left out: " + k.loss(), Count: len(all)}
+			what := k.String() + " left out: " + k.loss()
+			r.notes[what] = state.Note{What: what, Count: r.notes[what].Count + len(all)}
 		}
 	}
 	r.state.Index, r.state.Catalog = r.index, r.catalog.Commit()
-	for _, what := range slices.Sorted(maps.Keys(r.notes)) {
-		r.state.Notes = append(r.state.Notes, *r.notes[what])
-	}
+	r.state.Notes = r.notes.Notes()
 	return &r.state, nil
 }
 
 // note counts something that was not taken over as it was.
 func (r *reader) note(name, format string, args ...any) {
-	what := fmt.Sprintf(format, args...)
-	n := r.notes[what]
-	if n == nil {
-		n = &Note{What: what}
-		r.notes[what] = n
-	}
-	if n.Count++; name != "" && len(n.Names) < maxNames {
-		n.Names = append(n.Names, fmt.Sprintf("%.64q", name))
-	}
+	r.notes.Add(name, fmt.Sprintf(format, args...))
 }
 
 // elsewhere reports whether a record belongs to a tenant of Consul Enterprise or to

@@ -125,12 +125,18 @@ func reloadConfiguration(in *incident) {
 func restoreBackup(in *incident) {
 	key := "kv/backup-" + in.random.UUID()
 	in.put(key, "old")
+	in.put(key+"-leader", "former holder")
 	in.rewind(func() {
 		in.sleep(time.Second) // for writes in flight
 		backup := in.get("snapshot" + pick(in.rng, "", "?stale")).ok().body
 		in.put(key, "new")
 		in.put(key+"/added", "")
 		index := in.get(key).index()
+		holder := in.externalSession(object{})
+		locks := []string{key + "-leader", key + "-new-lock"} // the backup has only the first
+		for _, lock := range locks {
+			in.put(lock+"?acquire="+holder, "holder").is("true")
+		}
 
 		for _, at := range []int{len(backup) / 2, len(backup) - 6} { // in the state, and in the final checksum
 			damaged := []byte(backup)
@@ -151,6 +157,11 @@ func restoreBackup(in *incident) {
 		restored := time.Now()
 		in.get(key + "?raw").is("old")
 		in.get(key + "/added").code(404)
+		for _, lock := range locks {
+			in.get(lock).has("0.Session", holder)
+			in.get(lock + "?raw").is("holder")
+		}
+		in.put("session/destroy/"+holder, nil)
 		if r := <-woken; r != nil && (r.definite().is("old").index() <= index || r.back.After(restored.Add(5*time.Second))) {
 			in.failf("%v; want a prompt response with an index above %d", r, index)
 		}

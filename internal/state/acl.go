@@ -35,9 +35,8 @@ func (b *batch) changeACL(index uint64, payload []byte) (data []byte, err error)
 	return json.Marshal(c.Put[0])
 }
 
-// restoreACL brings back the tokens and policies of a backup.
-func (b *batch) restoreACL(index uint64, saved *acl.State) {
-	next, changed := b.acl.Restore(index, saved)
+// replaceACL puts restored tokens and policies in place.
+func (b *batch) replaceACL(next *acl.State, changed acl.Notifier) {
 	b.acl, b.settled = next, append(b.settled, changed)
 	if next.Used() {
 		b.level = max(b.level, ACLLevel)

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"praetor/catalog"
+	"praetor/kv"
 )
 
 // A Backup is a saved state on its way back into the cluster. Its parts travel
@@ -30,10 +30,8 @@ import (
 // later ones, until it has read the backup too.
 //
 // A restore brings back the keys, the external nodes, the prepared queries, the
-// tokens with their policies, and the autopilot's
-// configuration. It leaves alone what describes the present:
-// sessions with their locks (see [kv.State.Restore]), and nodes with an agent,
-// because the agent reports by itself what runs there.
+// tokens with their policies, and the autopilot's configuration.
+// [MergeBackupCommand] lists the exceptions.
 //
 // No index moves backwards, even if the backup comes from another cluster with
 // a longer log. After a restore, the indexes that users see are ahead of the
@@ -70,8 +68,9 @@ const restoreRoom = 10_000_000
 const (
 	backupPartOp  restoreOp = 1 // add the next part; the part at offset 0 begins a backup
 	backupWhole   restoreOp = 2 // the backup is complete, and has that checksum
-	backupRestore restoreOp = 3 // replace the state by it
+	backupRestore restoreOp = 3 // the predecessor of backupMerge
 	backupAbort   restoreOp = 4 // forget it
+	backupMerge   restoreOp = 5 // replace the state by it, except for what has a live owner
 )
 
 // BackupPartCommand encodes the next part of a backup, which has at most
@@ -86,8 +85,9 @@ func WholeBackupCommand(id, size uint64, sum [sha256.Size]byte) []byte {
 	return appendRestore(kindBackup, restoreCommand{op: backupWhole, id: id, number: size, data: sum[:]})
 }
 
-// RestoreBackupCommand encodes the order to restore a complete backup. While
-// the leader is still reading the backup, the Result is not OK: try again.
+// RestoreBackupCommand is MergeBackupCommand for servers below MergeLevel. It keeps
+// the nodes of agents and most sessions, but not the values of locked keys (see
+// [kv.State.Restore]), and it reports nothing.
 func RestoreBackupCommand(id uint64) []byte {
 	return appendRestore(kindBackup, restoreCommand{op: backupRestore, id: id})
 }
@@ -173,35 +173,59 @@ func (b *Backup) IsRestored(kind CommandKind, payload []byte) bool {
 	if kind != kindBackup {
 		return false
 	}
-	c, err := decodeRestore(payload)
-	return err == nil && c.op == backupRestore && c.id == b.ID
+	c, err := decodeRestore(kind, payload)
+	return err == nil && c.restores() && c.id == b.ID
 }
 
+// restores reports whether a command for a backup puts it into effect.
+func (c restoreCommand) restores() bool { return c.op == backupRestore || c.op == backupMerge }
+
 // changeBackup runs a command for a backup.
-func (b *batch) changeBackup(index uint64, c restoreCommand) (err error) {
-	if c.op != backupRestore {
+func (b *batch) changeBackup(index uint64, payload []byte) (notes []byte, err error) {
+	c, err := decodeRestore(kindBackup, payload)
+	if err != nil {
+		return nil, err
+	}
+	if !c.restores() {
 		b.backup, err = b.backup.run(index, c)
-		return err
+		return nil, err
 	}
 	u := b.backup
 	switch {
 	case u == nil || u.ID != c.id:
-		return errOtherBackup
+		return nil, errOtherBackup
 	case u.Sum == nil:
-		return fmt.Errorf("restore: %d bytes have arrived, and more are to come", u.Size)
+		return nil, fmt.Errorf("restore: %d bytes have arrived, and more are to come", u.Size)
 	}
 	b.backup = nil // also if the restore fails
 	switch {
 	case b.loaded.Err != nil:
-		return b.loaded.Err
+		return nil, b.loaded.Err
 	case index > u.at:
-		return fmt.Errorf("restore: more than %d writes came in between; begin again", restoreRoom)
+		return nil, fmt.Errorf("restore: more than %d writes came in between; begin again", restoreRoom)
+	case c.op == backupRestore:
+		return nil, b.restoreBackup(index, u.at, b.loaded.View)
 	}
-	return b.restoreBackup(index, u.at, b.loaded.View)
+	return b.mergeBackup(index, u.at, b.loaded.View, Target{Datacenter: string(c.data), Secondary: c.number == 1})
 }
 
-// restoreBackup replaces the state by a saved one. The new state gets the index
-// at, which is ahead of the entry's own index.
+// replaceKeys puts restored keys in place.
+func (b *batch) replaceKeys(keys *kv.State) {
+	b.replaced, b.keys = append(b.replaced, b.keys), keys
+}
+
+// finishRestore restores the autopilot's configuration, and moves the indexes that
+// users see ahead to at.
+func (b *batch) finishRestore(index, at uint64, saved *View) {
+	if a := saved.Autopilot; a.ModifyIndex > 0 && a.Config != b.autopilot.Config {
+		b.autopilot.apply(at, autopilotCommand{config: a.Config})
+	}
+	b.ahead += at - index
+	b.restored = true
+}
+
+// restoreBackup applies a RestoreBackupCommand. Existing logs contain that command,
+// so its effect must not change.
 func (b *batch) restoreBackup(index, at uint64, saved *View) error {
 	b.settle() // the earlier commands of this batch, so that an error leaves no trace
 	if err := errors.Join(b.restoreQueries(at, saved.Catalog), b.restoreNodes(at, saved.Catalog)); err != nil {
@@ -210,14 +234,10 @@ func (b *batch) restoreBackup(index, at uint64, saved *View) error {
 	}
 	b.settle()
 	keys, begun := b.keys.Restore(at, saved.KV)
-	b.replaced = append(b.replaced, b.keys)
-	b.keys, b.begun = keys, append(b.begun, begun...)
-	if a := saved.Autopilot; a.ModifyIndex > 0 && a.Config != b.autopilot.Config {
-		b.autopilot.apply(at, autopilotCommand{config: a.Config})
-	}
-	b.restoreACL(at, saved.ACL)
-	b.ahead += at - index
-	b.restored = true
+	b.replaceKeys(keys)
+	b.begun = append(b.begun, begun...)
+	b.replaceACL(b.acl.Restore(at, saved.ACL))
+	b.finishRestore(index, at, saved)
 	return nil
 }
 
@@ -225,19 +245,16 @@ func (b *batch) restoreBackup(index, at uint64, saved *View) error {
 // sessions of a removed node end, as if it had been deregistered.
 func (b *batch) restoreNodes(index uint64, then *catalog.State) error {
 	now := b.nodes
-	agents := map[string]bool{} // names and IDs of nodes with an agent, in lower case; never iterated
-	taken := func(n *catalog.Node) bool {
-		return agents[strings.ToLower(n.Node)] || n.ID != "" && agents[strings.ToLower(n.ID)]
-	}
+	agents := nodeSet{}
 	nodes, _ := now.Nodes(nil)
 	for _, n := range nodes {
 		if !external(now, n) {
-			agents[strings.ToLower(n.Node)], agents[strings.ToLower(n.ID)] = true, true
+			agents.add(n)
 		}
 	}
 	for _, c := range catalogChanges(now, then,
 		func(n *catalog.Node) bool { return external(now, n) },
-		func(n *catalog.Node) bool { return external(then, n) && !taken(n) }) {
+		func(n *catalog.Node) bool { return external(then, n) && !agents.has(n) }) {
 		if err := b.changeNodes(index, c); err != nil {
 			return err
 		}
@@ -255,7 +272,7 @@ func external(s *catalog.State, n *catalog.Node) bool {
 // except for queries whose session has ended.
 func (b *batch) restoreQueries(index uint64, then *catalog.State) error {
 	lives := func(q *catalog.Query) bool { return q.Session == "" || b.onKeys().HasSession(q.Session) }
-	for _, c := range queryChanges(b.nodes, then, lives) {
+	for _, c := range queryChanges(b.nodes, then, func(*catalog.Query) bool { return true }, lives) {
 		if err := b.changeNodes(index, c); err != nil {
 			return err
 		}

@@ -113,7 +113,7 @@ func CheckCommand(kind CommandKind, payload []byte) (err error) {
 	case kindAutopilot:
 		_, err = decodeAutopilot(payload)
 	case kindRestore, kindBackup:
-		_, err = decodeRestore(payload)
+		_, err = decodeRestore(kind, payload)
 	case KindTxn:
 		_, err = DecodeTxn(payload)
 	case kindACL:

@@ -154,7 +154,7 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 }
 
 // run runs one command. ok is false if its condition did not hold; data is the
-// outcome of a transaction.
+// Data of its Result.
 func (b *batch) run(index uint64, cmd []byte) (ok bool, data []byte, err error) {
 	kind, payload, err := SplitCommand(cmd, b.most)
 	if err != nil {
@@ -175,11 +175,15 @@ func (b *batch) run(index uint64, cmd []byte) (ok bool, data []byte, err error) 
 		data, err = b.changeACL(index, payload)
 		return true, data, err
 	}
+	if kind == kindBackup {
+		data, err = b.changeBackup(index, payload)
+		return true, data, err
+	}
 	ok, err = b.runOne(index, kind, payload)
 	return ok, nil, err
 }
 
-// runOne runs a command that is not a transaction.
+// runOne runs a command whose Result has no Data.
 func (b *batch) runOne(index uint64, kind CommandKind, payload []byte) (ok bool, err error) {
 	switch kind {
 	case kindKV:
@@ -205,17 +209,11 @@ func (b *batch) runOne(index uint64, kind CommandKind, payload []byte) (ok bool,
 		}
 		return b.autopilot.apply(index, c), nil
 	case kindRestore:
-		c, err := decodeRestore(payload)
+		c, err := decodeRestore(kind, payload)
 		if err != nil {
 			return false, err
 		}
 		return true, b.restore(index, c)
-	case kindBackup:
-		c, err := decodeRestore(payload)
-		if err != nil {
-			return false, err
-		}
-		return true, b.changeBackup(index, c)
 	}
 	return false, fmt.Errorf("command kind %d: %w", kind, errVersion)
 }

@@ -37,8 +37,8 @@ import (
 type restoreCommand struct {
 	op     restoreOp
 	id     uint64 // of the upload; random, and not 0
-	number uint64 // begin: the size; part: the offset
-	data   []byte // part: the bytes; commit: the SHA-256 of all of them
+	number uint64 // begin: the size; part: the offset; merge: 1 in a secondary datacenter
+	data   []byte // part: the bytes; commit: the SHA-256 of all of them; merge: the datacenter
 }
 
 type restoreOp byte
@@ -84,15 +84,16 @@ func AbortRestoreCommand(id uint64) []byte {
 //
 //	| level | kind | op byte | id uv | number uv | data, with its length |
 func appendRestore(kind CommandKind, c restoreCommand) []byte {
-	b := append(BeginCommand(kind, len(c.data)+32), byte(c.op))
+	b := append(BeginCommand(kind, len(c.data)+32, c.op), byte(c.op))
 	b = wire.AppendUvarint(wire.AppendUvarint(b, c.id), c.number)
 	return wire.AppendBytes(b, c.data)
 }
 
-func decodeRestore(b []byte) (restoreCommand, error) {
+func decodeRestore(kind CommandKind, b []byte) (restoreCommand, error) {
 	r := wire.NewReader(b)
 	c := restoreCommand{op: restoreOp(r.Byte()), id: r.Uvarint(), number: r.Uvarint(), data: r.Bytes(MaxRestorePart)}
-	if c.op < restoreBegin || c.op > restoreAbort || c.id == 0 {
+	known := c.op >= restoreBegin && c.op <= restoreAbort || kind == kindBackup && c.op == backupMerge
+	if !known || c.id == 0 {
 		r.Fail(wire.ErrValue)
 	}
 	if err := r.Close(); err != nil {
@@ -167,7 +168,7 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 	// half way leaves no trace.
 	b.settle()
 	every, all := func(*catalog.Node) bool { return true }, func(*catalog.Query) bool { return true }
-	for _, c := range append(catalogChanges(b.nodes, saved.Catalog, every, every), queryChanges(b.nodes, saved.Catalog, all)...) {
+	for _, c := range append(catalogChanges(b.nodes, saved.Catalog, every, every), queryChanges(b.nodes, saved.Catalog, all, all)...) {
 		if err := b.onNodes().Apply(index, c); err != nil {
 			b.drop()
 			return fmt.Errorf("restore: %w", err)
@@ -226,16 +227,16 @@ func catalogChanges(now, then *catalog.State, goes, comes func(*catalog.Node) bo
 }
 
 // queryChanges returns the commands that turn the prepared queries of now into
-// those of then for which comes is true. Queries that get another name, or
-// become or stop being templates, are removed first, so that no old name is in
-// the way.
-func queryChanges(now, then *catalog.State, comes func(*catalog.Query) bool) (cmds []catalog.Command) {
+// those of then; goes and comes are as in catalogChanges. Queries that get another
+// name, or become or stop being templates, are removed first, so that no old name
+// is in the way.
+func queryChanges(now, then *catalog.State, goes, comes func(*catalog.Query) bool) (cmds []catalog.Command) {
 	stays := map[string]bool{} // by ID; never iterated
 	present, _ := now.Queries(nil)
 	for _, q := range present {
 		if old, _ := then.Query(q.ID, nil); old != nil && comes(old) && old.ID == q.ID && old.Name == q.Name && old.Template.Type == q.Template.Type {
 			stays[q.ID] = true
-		} else {
+		} else if goes(q) {
 			cmds = append(cmds, catalog.Command{Op: catalog.OpDeleteQuery, QueryID: q.ID})
 		}
 	}

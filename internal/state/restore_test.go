@@ -230,11 +230,11 @@ func FuzzDecodeRestore(f *testing.F) {
 	f.Add(RestorePartCommand(7, 5, []byte("x"))[CommandHeader:])
 	f.Add(CommitRestoreCommand(7, sha256.Sum256(nil))[CommandHeader:])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		c, err := decodeRestore(b)
+		c, err := decodeRestore(kindRestore, b)
 		if err != nil {
 			return
 		}
-		again, err := decodeRestore(appendRestore(kindRestore, c)[CommandHeader:])
+		again, err := decodeRestore(kindRestore, appendRestore(kindRestore, c)[CommandHeader:])
 		if err != nil || !gocmp.Equal(c, again, gocmp.AllowUnexported(restoreCommand{})) {
 			t.Fatalf("%+v became %+v, %v", c, again, err)
 		}

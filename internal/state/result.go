@@ -25,7 +25,7 @@ type Result struct {
 	Index uint64 // of its log entry, as users see it
 	OK    bool   // false: its condition (check-and-set) did not hold, and nothing changed
 	Err   string // if not "", why the command was refused; nothing changed
-	Data  []byte // a transaction's Outcome, or the answer to a question that only the leader can answer
+	Data  []byte // a transaction's Outcome, a restore's notes, or the answer to a question that only the leader can answer
 }
 
 // The bounds of a Result's parts, in bytes.

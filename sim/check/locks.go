@@ -1,6 +1,7 @@
 package check
 
 import (
+	"reflect"
 	"slices"
 
 	"praetor/internal/state"
@@ -111,7 +112,7 @@ func (s *lockStep) ends() {
 func (s *lockStep) lost(x *kv.Session, key string) {
 	e, _ := s.next.KV.Get(key, nil)
 	wrong := x.Behavior == kv.BehaviorDelete && e != nil || x.Behavior == kv.BehaviorRelease && (e == nil || e.Session != "")
-	if restored := s.next.Ahead != s.prev.Ahead; wrong && !restored {
+	if wrong {
 		s.Fail(ruleBehavior, nil, "session %s, which said %s, ended at index %d, and %s is %+v", x.ID, x.Behavior, s.index(), key, e)
 	}
 	d, delayed := s.next.KV.Delay(key)
@@ -122,20 +123,14 @@ func (s *lockStep) lost(x *kv.Session, key string) {
 	s.sessions.lost[key] = x
 }
 
-// restored judges what a restore does to the locks: their holders keep them. A key
-// that the backup does not have is gone, and held back as if its session had ended.
+// restored judges what a restore does to the locks: each session keeps its keys, with
+// their values.
 func (s *lockStep) restored() {
-	for _, x := range sessionsOf(s.next) {
+	for _, x := range sessionsOf(s.prev) {
 		for _, key := range s.prev.KV.Held(x.ID) {
-			e, _ := s.next.KV.Get(key, nil)
-			if e == nil {
-				s.deleted(key)
-				s.sessions.delays[key] = s.Now()
-				if _, delayed := s.next.KV.Delay(key); delayed != (x.LockDelay > 0) {
-					s.Fail(ruleHeldBack, nil, "a restore takes %s from session %s with a lock-delay of %v, and whether it is held back is %v", key, x.ID, x.LockDelay, delayed)
-				}
-			} else if e.Session != x.ID {
-				s.Fail(ruleOneHolder, nil, "the lock of %s passes from session %q to %q by a restore", key, x.ID, e.Session)
+			old, _ := s.prev.KV.Get(key, nil)
+			if e, _ := s.next.KV.Get(key, nil); !reflect.DeepEqual(e, old) {
+				s.Fail(ruleOneHolder, nil, "a restore changes the locked key %s from %+v to %+v", key, old, e)
 			}
 		}
 	}

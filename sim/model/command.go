@@ -125,5 +125,5 @@ func Restore(id uint64, backup []byte, part int) (commands [][]byte) {
 	for at := 0; at < len(backup); at += part {
 		commands = append(commands, state.BackupPartCommand(id, uint64(at), backup[at:min(at+part, len(backup))]))
 	}
-	return append(commands, state.WholeBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)), state.RestoreBackupCommand(id))
+	return append(commands, state.WholeBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)), state.MergeBackupCommand(id, state.Target{}))
 }

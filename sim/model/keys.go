@@ -138,22 +138,22 @@ func (s *State) timers() (all []kv.Timer) {
 	return all
 }
 
-// restoreKeys replaces the keys by those of a backup. The sessions of today stay, and
-// keep their locks. A lock of the backup does not come back.
+// restoreKeys replaces the keys by those of a backup. Locked keys stay as they are, and
+// so do the holder lists of their semaphores. A lock of the backup does not come back.
 func (s *State) restoreKeys(saved *State) {
 	now := s.keys
 	s.keys = map[string]*kv.Entry{}
 	for _, then := range where(saved.keys, nil) {
-		e := *then
-		e.Session, e.ModifyIndex = "", s.index
-		if held := now[e.Key]; held != nil && held.Session != "" {
-			e.Session, e.LockIndex = held.Session, max(e.LockIndex, held.LockIndex)
-		} else if x := saved.sessions[then.Session]; x != nil && x.Behavior == kv.BehaviorDelete {
-			continue
+		if x := saved.sessions[then.Session]; x == nil || x.Behavior != kv.BehaviorDelete {
+			e := *then
+			e.Session, e.ModifyIndex = "", s.index
+			s.keys[e.Key] = &e
 		}
-		s.keys[e.Key] = &e
 	}
-	for _, e := range where(now, func(key string, e *kv.Entry) bool { return e.Session != "" && s.keys[key] == nil }) {
-		s.holdBack(e.Key, s.sessions[e.Session])
+	for _, e := range where(now, func(_ string, e *kv.Entry) bool { return e.Session != "" }) {
+		s.keys[e.Key] = e
+		if prefix, ok := strings.CutSuffix(e.Key, e.Session); ok && now[prefix+".lock"] != nil {
+			s.keys[prefix+".lock"] = now[prefix+".lock"]
+		}
 	}
 }

@@ -72,11 +72,6 @@ func (r *Replay) restored(before *state.View) *Problem {
 	}
 	want, got := r.model, From(r.view)
 	want.index = r.view.Shown()
-	// A session may end although the backup has its node and checks, if they belong to
-	// another machine or service there.
-	for _, x := range where(want.sessions, func(id string, x *kv.Session) bool { return got.sessions[id] == nil && want.external(x.Node, nil) }) {
-		want.end(x)
-	}
 	want.restore(From(loaded))
 	r.model = got
 	for i, table := range got.content() {
@@ -87,16 +82,22 @@ func (r *Replay) restored(before *state.View) *Problem {
 	return nil
 }
 
-// restore replaces the queries, the nodes without an agent, and the keys by those of a backup.
+// restore replaces the queries, the nodes without an agent, and the keys by those of a
+// backup. What the sessions own or depend on stays.
 func (s *State) restore(saved *State) {
-	s.queries = maps.Clone(saved.queries)
-	maps.DeleteFunc(s.queries, func(_ string, q *catalog.Query) bool { return q.Session != "" && s.sessions[q.Session] == nil })
+	maps.DeleteFunc(s.queries, func(_ string, q *catalog.Query) bool { return q.Session == "" })
+	for _, q := range where(saved.queries, nil) {
+		s.restoreQuery(q)
+	}
 	for _, n := range where(s.nodes, s.external) {
+		if s.neededBySession(n, saved) {
+			continue
+		}
 		s.deregister(catalog.Deregistration{Node: n.Node})
 	}
 	for _, n := range where(saved.nodes, saved.external) {
 		if s.nodes[fold(n.Node)] != nil || s.nodeWithID(n.ID) != nil {
-			continue // an agent has the name or the ID
+			continue // a node that stays has the name or the ID
 		}
 		s.nodes[fold(n.Node)] = n
 		for _, v := range saved.servicesOn(n.Node) {
@@ -106,8 +107,38 @@ func (s *State) restore(saved *State) {
 			s.checks[refTo(n.Node, c.CheckID)] = c
 		}
 	}
-	s.endUnsupported()
 	s.restoreKeys(saved)
+}
+
+// restoreQuery adds a query of a backup, unless its session has ended or a query that
+// stays is in its way.
+func (s *State) restoreQuery(q *catalog.Query) {
+	if q.Session != "" && s.sessions[q.Session] == nil {
+		return
+	}
+	for _, other := range where(s.queries, nil) {
+		catchAll := q.Name == "" && q.Template.Type != "" && other.Name == "" && other.Template.Type != ""
+		if catchAll || fold(other.ID) == fold(q.ID) || q.Name != "" && fold(other.Name) == fold(q.Name) {
+			return
+		}
+	}
+	s.queries[fold(q.ID)] = q
+}
+
+// neededBySession reports whether a session on a node could not live on the backup's
+// version of it, where a check may belong to another machine or service.
+func (s *State) neededBySession(n *catalog.Node, saved *State) bool {
+	for _, x := range where(s.sessions, func(_ string, x *kv.Session) bool { return fold(x.Node) == fold(n.Node) }) {
+		if !saved.supports(x) || !saved.external(n.Node, nil) || saved.nodes[fold(n.Node)].ID != n.ID {
+			return true
+		}
+		for _, id := range x.Checks() {
+			if saved.checks[refTo(n.Node, id)].ServiceID != s.checks[refTo(n.Node, id)].ServiceID {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (s *State) external(node string, _ *catalog.Node) bool {

@@ -1,0 +1,225 @@
+package state
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"praetor/catalog"
+	"praetor/internal/acl"
+	"praetor/kv"
+)
+
+// MergeLevel is the level of servers that understand MergeBackupCommand.
+const MergeLevel Level = 4
+
+// A Target is the datacenter into which a backup is restored. It is part of the
+// command, because applying an entry must not depend on a server's configuration.
+type Target struct {
+	Datacenter string
+	Secondary  bool // another datacenter owns policies, roles and global tokens
+}
+
+// MergeBackupCommand encodes the order to restore a complete backup. While the
+// leader is still reading the backup, the Result is not OK: try again. The Data of
+// a successful Result is a JSON array of [Note].
+//
+// Everything is replaced by the backup's version, except for what has a live owner:
+//
+//	owner                    what stays as it is
+//	an agent                 its node, with services and checks
+//	a session                its locked keys and semaphores, its prepared queries,
+//	                         and its node, if the backup's version would end it
+//	the primary datacenter   a secondary's copy of policies, roles and global tokens
+//
+// What belonged to an owner that is gone, or to another datacenter, is left out.
+// The notes list both kinds.
+func MergeBackupCommand(id uint64, to Target) []byte {
+	c := restoreCommand{op: backupMerge, id: id, data: []byte(to.Datacenter)}
+	if to.Secondary {
+		c.number = 1
+	}
+	return appendRestore(kindBackup, c)
+}
+
+// merge is a MergeBackupCommand while it is applied.
+type merge struct {
+	*batch
+	at     uint64 // the index of the restored state
+	saved  *View
+	to     Target
+	report Report
+}
+
+// mergeBackup applies a MergeBackupCommand at index. The new state gets the index at.
+func (b *batch) mergeBackup(index, at uint64, saved *View, to Target) (notes []byte, err error) {
+	m := merge{b, at, saved, to, Report{}}
+	b.settle() // the earlier commands of this batch, so that an error leaves no trace
+	if err := errors.Join(m.mergeQueries(), m.mergeNodes()); err != nil {
+		b.drop()
+		return nil, fmt.Errorf("restore: %w", err)
+	}
+	b.settle()
+	m.reportSessions()
+	b.replaceKeys(b.keys.Merge(at, saved.KV, m.report.Add))
+	if saved.Autopilot.ModifyIndex == 0 && b.autopilot.ModifyIndex > 0 {
+		m.report.Add("", "autopilot configuration kept: the backup has none")
+	}
+	from := datacenterOf(saved.Catalog)
+	place := acl.Place{Secondary: to.Secondary, Moved: from != "" && !strings.EqualFold(from, to.Datacenter)}
+	b.replaceACL(b.acl.Merge(at, saved.ACL, place, m.report.Add))
+	b.finishRestore(index, at, saved)
+	return json.Marshal(m.report.Notes())
+}
+
+// datacenterOf returns the datacenter in which a catalog was saved, or "". Live
+// agents have the current name; other nodes may have one from before a rename.
+func datacenterOf(s *catalog.State) (name string) {
+	nodes, _ := s.Nodes(nil)
+	for _, n := range nodes {
+		if c := s.Check(n.Node, catalog.SerfHealth); c != nil && c.Status == catalog.Passing {
+			return n.Datacenter
+		}
+		if name == "" {
+			name = n.Datacenter
+		}
+	}
+	return name
+}
+
+// reportSessions notes the sessions that only one of the two states has.
+func (m *merge) reportSessions() {
+	missing := func(from, in *kv.State, what string) {
+		all, _ := from.Sessions(nil)
+		for _, x := range all {
+			if other, _ := in.Session(x.ID, nil); other == nil {
+				m.report.Add(x.Name, what)
+			}
+		}
+	}
+	missing(m.saved.KV, m.keys, "session left out: it has ended, or belongs to another cluster")
+	missing(m.keys, m.saved.KV, "session kept: it is live, and not in the backup")
+}
+
+// mergeQueries restores the prepared queries, except for those of sessions.
+func (m *merge) mergeQueries() error {
+	now, then := m.nodes, m.saved.Catalog
+	name := func(q *catalog.Query) string {
+		if q.Name == "" {
+			return q.ID
+		}
+		return q.Name
+	}
+	present, _ := now.Queries(nil)
+	for _, q := range present {
+		if old, _ := then.Query(q.ID, nil); q.Session != "" && (old == nil || !sameQuery(*old, *q)) {
+			m.report.Add(name(q), "prepared query kept: a live session owns it")
+		}
+	}
+	goes := func(q *catalog.Query) bool { return q.Session == "" }
+	comes := func(q *catalog.Query) bool {
+		here, _ := now.Query(q.ID, nil)
+		return (here == nil || here.ID != q.ID || goes(here)) && (q.Session == "" || m.onKeys().HasSession(q.Session))
+	}
+	saved, _ := then.Queries(nil)
+	for _, q := range saved {
+		if q.Session != "" && !m.onKeys().HasSession(q.Session) {
+			m.report.Add(name(q), "prepared query left out: its session has ended")
+		}
+	}
+	for _, c := range queryChanges(now, then, goes, comes) {
+		switch err := m.changeNodes(m.at, c); {
+		case err != nil && c.Op == catalog.OpCreateQuery:
+			m.report.Add(name(c.Query), "prepared query left out: it conflicts with a query of a live session")
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// mergeNodes restores the external nodes, without ending a session.
+func (m *merge) mergeNodes() error {
+	now, then := m.nodes, m.saved.Catalog
+	kept := nodeSet{}
+	present, _ := now.Nodes(nil)
+	for _, n := range present {
+		switch {
+		case !external(now, n):
+			if kept.add(n); !sameServices(now, then, n.Node) {
+				m.report.Add(n.Node, "node kept with its present services: its agent owns it")
+			}
+		case m.endsSession(n):
+			kept.add(n)
+			m.report.Add(n.Node, "external node kept with its services and checks: a live session depends on it")
+		}
+	}
+	saved, _ := then.Nodes(nil)
+	for _, n := range saved {
+		switch here, _ := now.Node(n.Node, nil); {
+		case external(then, n) && kept.has(n):
+			m.report.Add(n.Node, "node left out: a node that is kept has its name or ID")
+		case !external(then, n) && (here == nil || external(now, here)):
+			m.report.Add(n.Node, "node left out with its services: its agent registers them when it joins")
+		}
+	}
+	goes := func(n *catalog.Node) bool { return !kept.has(n) }
+	comes := func(n *catalog.Node) bool { return external(then, n) && !kept.has(n) }
+	for _, c := range catalogChanges(now, then, goes, comes) {
+		if n := &c.Registration.Node; n.Datacenter != "" && m.to.Datacenter != "" {
+			n.Datacenter = m.to.Datacenter
+		}
+		if err := m.changeNodes(m.at, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// endsSession reports whether restoring an external node would end one of its sessions.
+func (m *merge) endsSession(n *catalog.Node) bool {
+	then := m.saved.Catalog
+	old, _ := then.Node(n.Node, nil)
+	fails := func(id string) bool {
+		c := then.Check(n.Node, id)
+		return c == nil || c.Status == catalog.Critical || c.ServiceID != m.nodes.Check(n.Node, id).ServiceID
+	}
+	sessions, _ := m.keys.NodeSessions(n.Node, nil)
+	return slices.ContainsFunc(sessions, func(x *kv.Session) bool {
+		return old == nil || old.ID != n.ID || !external(then, old) || slices.ContainsFunc(x.Checks(), fails)
+	})
+}
+
+// nodeSet holds the names and IDs of nodes, in lower case. It is never iterated.
+type nodeSet map[string]bool
+
+func (s nodeSet) add(n *catalog.Node) {
+	s[strings.ToLower(n.Node)], s[strings.ToLower(n.ID)] = true, true
+}
+
+// has reports whether a node in the set has the name or the ID of n.
+func (s nodeSet) has(n *catalog.Node) bool {
+	return s[strings.ToLower(n.Node)] || n.ID != "" && s[strings.ToLower(n.ID)]
+}
+
+// sameServices reports whether both catalogs have a node, with the same services.
+func sameServices(a, b *catalog.State, node string) bool {
+	encode := func(s catalog.Service) []byte {
+		s.CreateIndex, s.ModifyIndex = 0, 0
+		return RegisterCommand(catalog.Registration{Service: &s})
+	}
+	inA, ofA, _ := a.NodeServices(node, nil)
+	inB, ofB, _ := b.NodeServices(node, nil)
+	return inA != nil && inB != nil && slices.EqualFunc(ofA, ofB, func(x, y *catalog.Service) bool {
+		return bytes.Equal(encode(*x), encode(*y))
+	})
+}
+
+// sameQuery reports whether two queries differ in their indexes at most.
+func sameQuery(a, b catalog.Query) bool {
+	b.CreateIndex, b.ModifyIndex = a.CreateIndex, a.ModifyIndex
+	return bytes.Equal(CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &a}), CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &b}))
+}
