@@ -221,7 +221,7 @@ func notesOf(res state.Result, level state.Level, before *state.View) (notes []s
 	} else if before.ACL.Used() {
 		what += "; tokens and policies are left out if the backup is from a secondary datacenter"
 	}
-	return append(report.Notes(), state.Note{What: what + ". Upgrade all servers and restore again for a full report"})
+	return append(report.Notes(), state.Note{What: what + ". To avoid this, upgrade all servers before a restore"})
 }
 
 // maxNotes bounds the headers of a restore's response. Only a Consul backup with many

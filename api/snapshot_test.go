@@ -99,6 +99,43 @@ func TestRestoreWaitsUntilLeaderHasReadState(t *testing.T) {
 	}
 }
 
+// olderCluster is a store with a server of the second release.
+type olderCluster struct{ *apitest.Store }
+
+func (olderCluster) Level() state.Level { return state.ACLLevel }
+
+func TestRestoreReportsLockedKeys(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		store := apitest.NewStore()
+		cfg, value, want := api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store}, "now", "key kept"
+		if older {
+			cfg.Store, value, want = olderCluster{store}, "then", "locked key not kept"
+		}
+		a := api.New(cfg)
+		do := func(method, target, body string) *httptest.ResponseRecorder {
+			w := httptest.NewRecorder()
+			if a.ServeHTTP(w, httptest.NewRequest(method, target, strings.NewReader(body))); w.Code != 200 {
+				t.Fatalf("%s %s: %d %s", method, target, w.Code, w.Body)
+			}
+			return w
+		}
+		do("PUT", "/v1/catalog/register", `{"Node": "db", "Address": "192.0.2.1"}`)
+		do("PUT", "/v1/kv/leader", "then")
+		backup := do("GET", "/v1/snapshot", "").Body.String()
+		session := strings.Split(do("PUT", "/v1/session/create", `{"Node": "db", "NodeChecks": []}`).Body.String(), `"`)[3]
+		do("PUT", "/v1/kv/leader?acquire="+session, "now")
+
+		w := do("PUT", "/v1/snapshot", backup)
+		report := strings.Join(w.Header().Values("Warning"), "\n")
+		if !strings.Contains(report, want) || !strings.Contains(report, `\"leader\"`) || strings.Contains(report, "older release") != older || w.Body.Len() > 0 {
+			t.Errorf("older=%v: body %q, report:\n%s", older, w.Body, report)
+		}
+		if got := do("GET", "/v1/kv/leader?raw", "").Body.String(); got != value || older && store.View().Level > state.ACLLevel {
+			t.Errorf("older=%v: the key has %q at level %d", older, got, store.View().Level)
+		}
+	}
+}
+
 // A download that fails must not look like a whole one.
 func TestBrokenDownloadBreaksTheConnection(t *testing.T) {
 	store := apitest.NewStore()

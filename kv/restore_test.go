@@ -95,6 +95,40 @@ func TestRestoreReplacesTheKeysAndKeepsTheLocks(t *testing.T) {
 	}
 }
 
+func TestMergeKeepsLockedKeysWhole(t *testing.T) {
+	rng := rand.New(rand.NewPCG(3, 4))
+	for range 500 {
+		now, _ := randomLocks(t, rng)
+		then, _ := randomLocks(t, rng)
+		var saved bytes.Buffer
+		if err := then.Save(&saved); err != nil {
+			t.Fatal(err)
+		}
+		keys, err := LoadKeys(&saved, 1000)
+		if err != nil {
+			t.Fatal(err)
+		}
+		noted := map[string]bool{}
+		s := now.Merge(1000, keys, func(key, _ string) { noted[key] = true })
+		s.check(t)
+		reload(t, s).check(t)
+		before, _ := now.List("", nil)
+		backup, _ := then.List("", nil)
+		for _, e := range slices.Concat(before, backup) {
+			here, _ := now.Get(e.Key, nil)
+			old, _ := then.Get(e.Key, nil)
+			got, _ := s.Get(e.Key, nil)
+			if now.holder(e.Key) != "" && !cmp.Equal(got, here) {
+				t.Fatalf("the locked key %+v became %+v", here, got)
+			}
+			same := got == old || got != nil && old != nil && bytes.Equal(got.Value, old.Value) && got.Flags == old.Flags && got.Session == old.Session
+			if same == noted[e.Key] {
+				t.Fatalf("%+v was restored as %+v, noted: %v", old, got, noted[e.Key])
+			}
+		}
+	}
+}
+
 func TestRestoreWakesOnlyTheWaitersForKeys(t *testing.T) {
 	s := New()
 	var woken []string

@@ -51,7 +51,7 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 	notes = warningsOf(resp.Header)
 	if resp.Header.Get("X-Praetor-Restore-Notes") == "" {
 		notes = append(notes, "the server runs an older release that does not report what it skips: locked keys may have "+
-			"changed, and tokens may be missing. Upgrade all servers and restore again")
+			"changed, and tokens may be missing. To avoid this, upgrade all servers before a restore")
 	}
 	return notes, nil
 }

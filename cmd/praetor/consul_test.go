@@ -19,7 +19,7 @@ func TestASnapshotOfConsulsIsRestored(t *testing.T) {
 	}
 	p := dev(t)
 	a := p.must(200, "PUT", "/v1/snapshot", string(archive))
-	if w := a.header.Get("Warning"); !strings.Contains(w, "inspect") {
+	if w := a.header.Get("Warning"); !strings.Contains(w, " x ") {
 		t.Errorf("the warning is %q: nobody learns that something is missing", w)
 	}
 	if got := p.must(200, "GET", "/v1/kv/app/31-bytes?raw", "").body; got != strings.Repeat("a", 31) {

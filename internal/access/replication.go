@@ -28,6 +28,11 @@ type copier struct {
 	mu              sync.Mutex
 	current, failed time.Time // when the copy was last the same as the original; the last error
 	problem         string
+
+	// compared means that the rows were compared since the last error. Until then an
+	// equal index proves nothing: a rebuilt primary may have reached the same one.
+	// Only the replicating goroutine uses it.
+	compared bool
 }
 
 // The pace of replication.
@@ -74,6 +79,7 @@ func (g *Guard) replicate(ctx context.Context) {
 		asked := g.Now()
 		same, err := g.copyOnce(ctx)
 		c := &g.copier
+		c.compared = c.compared && err == nil
 		c.mu.Lock()
 		if wait = min(2*wait, maxCopyPause); err == nil || errors.Is(err, errNoReplicationToken) {
 			wait = copyPause
@@ -133,7 +139,7 @@ func (g *Guard) copyOnce(ctx context.Context) (same bool, err error) {
 		wait = time.Millisecond
 	}
 	have := s.Copy
-	if have.Tokens != g.CopyTokens {
+	if have.Tokens != g.CopyTokens || leading && !g.copier.compared {
 		have.Index = 0
 	}
 	var e acl.Export
@@ -150,10 +156,14 @@ func (g *Guard) copyOnce(ctx context.Context) (same bool, err error) {
 	if err := g.checkLoss(s, e); err != nil {
 		return false, err
 	}
+	g.copier.compared = true
 	// s is from before the question. If another leader has copied since, its
 	// export may be the newer one, and the first command fails.
 	for {
 		c, last := s.NextCopy(e)
+		if len(c.Put)+len(c.Delete) == 0 && c.Copy == s.Copy {
+			return true, nil
+		}
 		if _, err := g.Write(ctx, c); err != nil || last {
 			return err == nil, err
 		}

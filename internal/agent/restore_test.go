@@ -1,0 +1,47 @@
+package agent
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"praetor/catalog"
+	"praetor/internal/state"
+)
+
+// Consul 1.21 saved the backup while web1, the only node with the service web, was down.
+func TestANodeThatHadFailedInConsulStaysUnhealthyUntilItsAgentJoins(t *testing.T) {
+	backup, err := os.ReadFile("testdata/consul-failed-node.snap")
+	if err != nil {
+		t.Fatal(err)
+	}
+	inMemCluster(t, "import", func(c *memCluster) {
+		c.must(c.do(1, "PUT", "/v1/snapshot", string(backup)))
+		time.Sleep(5 * time.Minute)
+		if c.do(1, "DNS", "web.service.consul.", "") == nil {
+			c.t.Fatal("the failed node is healthy")
+		}
+		c.flags = append(c.flags, "-node=web1")
+		c.start(memClient, "-retry-join=127.0.0.1", "-hcl", `service { name = "web", port = 80 }`)
+		if took, _ := c.until(1, "DNS", "web.service.consul.", ""); took > 10*time.Second {
+			c.t.Errorf("the node became healthy %v after its agent started", took)
+		}
+	})
+}
+
+func TestExternalNodesGetTheNameOfARenamedDatacenter(t *testing.T) {
+	inMemCluster(t, "rename", func(c *memCluster) {
+		leader, _ := c.roles()
+		d := c.agents[leader].driver
+		_, err := d.Write(c.t.Context(), state.RegisterCommand(catalog.Registration{
+			Node:    catalog.Node{Node: "db", Address: "192.0.2.1", Datacenter: "former", Meta: map[string]string{"rack": "a"}},
+			Service: &catalog.Service{ID: "db", Service: "db"},
+		}))
+		c.must(err)
+		c.start(4, "-server", "-retry-join=127.0.0.1")
+		time.Sleep(20 * time.Second)
+		if n, services, _ := d.View().Catalog.NodeServices("db", nil); n.Datacenter != "dc1" || n.Meta["rack"] != "a" || len(services) != 1 {
+			c.t.Errorf("the node is %+v with %d services", n, len(services))
+		}
+	})
+}

@@ -1,0 +1,89 @@
+package state
+
+import (
+	"encoding/json"
+	"testing"
+
+	gocmp "github.com/google/go-cmp/cmp"
+
+	"praetor/catalog"
+	"praetor/kv"
+)
+
+// merged restores then into now, and returns the result with its report.
+func merged(t *testing.T, now, then *View) (v *View, report []string) {
+	t.Helper()
+	cmds := backupCommands(7, saved(t, then), 100)
+	v, res, _, err := runAll(t, now, cmds[:len(cmds)-1]...).Apply(MergeBackupCommand(7, Target{Datacenter: "here"}))
+	var notes []Note
+	if err != nil || !res.OK || json.Unmarshal(res.Data, &notes) != nil || v.Level != MergeLevel {
+		t.Fatalf("%+v, %v", res, err)
+	}
+	for _, n := range notes {
+		report = append(report, n.String())
+	}
+	checkSessions(t, v)
+	return v, report
+}
+
+func TestARestoreKeepsWhatSessionsUseAndReportsIt(t *testing.T) {
+	node := func(name, check, status string) []byte {
+		return RegisterCommand(catalog.Registration{
+			Node:   catalog.Node{Node: name, Address: "10.0.0.1", Datacenter: "there"},
+			Checks: []catalog.Check{{Node: name, CheckID: check, Status: status}},
+		})
+	}
+	session := func(id, node string) []byte {
+		return KVCommand(kv.Command{Op: kv.OpSessionCreate, Create: &kv.Session{ID: id, Name: id, Node: node, NodeChecks: []string{"up"}, Behavior: kv.BehaviorRelease}})
+	}
+	lock := func(key, id string) []byte {
+		return KVCommand(kv.Command{Op: kv.OpAcquire, Key: key, Value: []byte(id), Session: id})
+	}
+	set := func(key, value string) []byte {
+		return KVCommand(kv.Command{Op: kv.OpSet, Key: key, Value: []byte(value)})
+	}
+	query := func(id, name, session string) []byte {
+		q := &catalog.Query{ID: "00000000-0000-0000-0000-00000000000" + id, Name: name, Session: session, Service: catalog.ServiceQuery{Service: "db"}}
+		return CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: q})
+	}
+	then := runAll(t, NewMachine().View,
+		node("gone", catalog.SerfHealth, catalog.Passing), node("ext", "up", catalog.Passing), node("db", "up", catalog.Critical),
+		session("old", "ext"), lock("leader", "old"), lock("free", "old"), set("sem/.lock", "old"), set("idle/.lock", "old"),
+		query("1", "of-old", "old"), query("2", "primary", ""))
+	now := runAll(t, NewMachine().View,
+		node("agent", catalog.SerfHealth, catalog.Passing), node("db", "up", catalog.Passing),
+		session("new", "db"), lock("leader", "new"), lock("sem/new", "new"), set("sem/.lock", "new"), set("idle/.lock", "new"),
+		query("3", "primary", "new"))
+
+	v, report := merged(t, now, then)
+	for key, want := range map[string]string{"leader": "new", "sem/new": "new", "sem/.lock": "new", "free": "old", "idle/.lock": "old"} {
+		if e, _ := v.KV.Get(key, nil); e == nil || string(e.Value) != want {
+			t.Errorf("%s is %+v, want the value %q", key, e, want)
+		}
+	}
+	if q, _ := v.Catalog.Query("00000000-0000-0000-0000-000000000003", nil); q == nil || q.Session != "new" {
+		t.Errorf("the query of the live session is %+v", q)
+	}
+	if n, _ := v.Catalog.Node("ext", nil); n == nil || n.Datacenter != "here" {
+		t.Errorf("the restored node is %+v", n)
+	}
+	if d := gocmp.Diff([]string{
+		`1 x external node kept with its services and checks: a live session depends on it: "db"`,
+		`2 x key kept: a live session holds its lock: "leader", "sem/new"`,
+		`1 x key kept: it lists the holders of a semaphore that is in use: "sem/.lock"`,
+		`1 x key restored unlocked: its session no longer holds it: "free"`,
+		`1 x node kept with its present services: its agent owns it: "agent"`,
+		`1 x node left out with its services: its agent registers them when it joins: "gone"`,
+		`1 x node left out: a node that is kept has its name or ID: "db"`,
+		`1 x prepared query kept: a live session owns it: "primary"`,
+		`1 x prepared query left out: it conflicts with a query of a live session: "primary"`,
+		`1 x prepared query left out: its session has ended: "of-old"`,
+		`1 x session kept: it is live, and not in the backup: "new"`,
+		`1 x session left out: it has ended, or belongs to another cluster: "old"`,
+	}, report); d != "" {
+		t.Error(d)
+	}
+	if _, report := merged(t, v, v); report != nil {
+		t.Errorf("a restore of the present state reports %q", report)
+	}
+}
