@@ -17,7 +17,7 @@ func TestANodeThatHadFailedInConsulStaysUnhealthyUntilItsAgentJoins(t *testing.T
 	}
 	inMemCluster(t, "import", func(c *memCluster) {
 		c.must(c.do(1, "PUT", "/v1/snapshot", string(backup)))
-		time.Sleep(5 * time.Minute)
+		<-time.After(5 * time.Minute) // in virtual time
 		if c.do(1, "DNS", "web.service.consul.", "") == nil {
 			c.t.Fatal("the failed node is healthy")
 		}
@@ -39,7 +39,7 @@ func TestExternalNodesGetTheNameOfARenamedDatacenter(t *testing.T) {
 		}))
 		c.must(err)
 		c.start(4, "-server", "-retry-join=127.0.0.1")
-		time.Sleep(20 * time.Second)
+		<-time.After(20 * time.Second) // in virtual time
 		if n, services, _ := d.View().Catalog.NodeServices("db", nil); n.Datacenter != "dc1" || n.Meta["rack"] != "a" || len(services) != 1 {
 			c.t.Errorf("the node is %+v with %d services", n, len(services))
 		}
