@@ -26,7 +26,7 @@ const (
 // since lists the parts of commands that the first release does not know, with
 // the level that introduced them. A key is a CommandKind, a kv.Op, a
 // catalog.Op, a Verb, or another operation's typed constant.
-var since = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel}
+var since = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel}
 
 // levelOf returns the lowest level that knows all these parts of a command.
 func levelOf(parts ...any) Level {
