@@ -22,7 +22,7 @@ func (in *incident) expectNoWrites(dc *datacenter) {
 func rebuildDatacenter(in *incident) {
 	in.user = in.in(in.dcs[1])
 	operator, accept := in.at(in.anyOf(in.dcs[0].nodes)), "operator/datacenter/accept/"+in.dc.name
-	operator.do("PUT", accept, nil).code(400) // the old cluster is running
+	operator.do("PUT", accept+"?cluster=1", nil).code(400) // the old cluster is running
 	in.rewind(func() {
 		in.sleep(time.Second) // for writes in flight
 		backup := in.get("snapshot").ok().body
