@@ -25,6 +25,9 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 			in.sleep(time.Second)
 			remoteSession(in.user, in.otherDC())
 		}},
+		{"copied datacenter", two, 1, copyDatacenter},
+		{"rebuilt datacenter", two, 1, rebuildDatacenter},
+		{"rebuilt datacenter with ACLs and TLS", secure, 1, rebuildDatacenter},
 		{"one server restarts", three, 3, restartAlone},
 		{"one server restarts with ACLs", five, 1, restartAlone},
 		{"no read before catching up", three, 1, readEverythingTooEarly},

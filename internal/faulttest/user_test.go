@@ -234,7 +234,8 @@ func (u *user) remember(owner *node, verify func(*user)) {
 
 // audit verifies a fact.
 func (u *user) audit(f *fact) {
-	v := f.user.change(func(v *user) { v.rng = u.rng })
+	v := f.user.change(func(v *user) { v.rng, v.valid = u.rng, slices.Clone(v.valid) })
+	v.unlessRewound() // a datacenter that is being rebuilt is empty
 	v.play(f.verify)
 }
 
