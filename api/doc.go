@@ -87,8 +87,8 @@
 // max-age=SECONDS, must-revalidate and stale-if-error=SECONDS.
 //
 // X-Consul-Lastcontact is how long ago the server's state was current, not how
-// long ago the leader was heard. On a server that has restarted and is not up
-// to date, it is 292 years, which no ?max_stale allows.
+// long ago the leader was heard. A server that does not know that age, because
+// it has not caught up since its start, serves no reads.
 //
 // ?changes on a prefix of keys answers what has changed since ?index (kv.go).
 // So a client that follows a large prefix does not receive all of it each time.

@@ -32,6 +32,7 @@ func messages() []Message {
 		ReadRequest{Seq: 1 << 63, Mode: ReadLease},
 		ReadResponse{Seq: 1, Index: 2, OK: true},
 		StaleTerm{},
+		Fork{Position{4, 2}},
 	} {
 		all = append(all, Message{From: "n1", To: "n2", Cluster: 1 << 63, Term: 7, Body: b})
 	}

@@ -169,6 +169,7 @@
 //	11 ReadRequest    seq (64 bits), mode
 //	12 ReadResponse   seq (64 bits), index, b ok
 //	13 StaleTerm
+//	14 Fork           last index, last term
 //
 // An entry in a message has no index, because its place tells it. Instead of its
 // term it has the difference to the term of the entry before. The first entry

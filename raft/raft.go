@@ -176,11 +176,14 @@ func (r *Raft) admits(m Message) bool {
 		return false
 	}
 	b, ok := m.Body.(VoteRequest)
-	if ok && !b.Transfer && r.standsByLeader() {
+	if !ok || m.Term.Epoch() < r.hard.Term.Epoch() { // the response fences such a candidate
+		return true
+	}
+	if !b.Transfer && r.standsByLeader() {
 		ignoresVoteRequest.Hit()
 		return false
 	}
-	return !ok || b.LastTerm.Epoch() == m.Term.Epoch() // older releases campaign although they are fenced
+	return b.LastTerm.Epoch() == m.Term.Epoch() // older releases campaign although they are fenced
 }
 
 // isFromLeader reports whether only leaders send such a message.

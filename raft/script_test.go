@@ -77,6 +77,7 @@ func init() {
 		"backup":    (*scripted).backup,
 		"rewind":    (*scripted).rewind,
 		"recover":   (*scripted).recover,
+		"force":     (*scripted).force,
 		"logs":      (*scripted).logs,
 		"roles":     (*scripted).roles,
 		"status":    (*scripted).status,

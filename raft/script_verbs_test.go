@@ -271,6 +271,15 @@ func (c *scripted) recover(cmd script.Command) {
 	c.printf("%d entries are appended, the term is %d", len(w.Entries), m.disk.Hard.Term)
 }
 
+// force n1 n1,n2 at=5000: the running n1 begins a new epoch at that Unix time.
+func (c *scripted) force(cmd script.Command) {
+	m := c.member(cmd)
+	unix, _ := strconv.ParseInt(cmd.Named["at"], 10, 64)
+	if err := m.raft.Recover(c.clock(m), configOf(ids(strings.Split(cmd.Arg(1), ","))...), m.raft.NextEpoch(0, unix)); err != nil {
+		c.printf("%v", err)
+	}
+}
+
 // running returns the running servers among those that the command names, or
 // among all.
 func (c *scripted) running(cmd script.Command) []*member {

@@ -29,6 +29,11 @@ func TestOneOfThreeServersIsLeft(t *testing.T) {
 		t.Errorf("in an empty directory: exit %d: %s", code, stderr)
 	}
 
+	backup := filepath.Join(t.TempDir(), "left.snap")
+	if stdout, stderr, code := cli(t, "operator", "raft", "recover", "-data-dir="+dir, "-save="+backup); code != 0 || !strings.Contains(stdout, "Saved and verified") {
+		t.Errorf("with -save: exit %d: %s%s", code, stdout, stderr)
+	}
+
 	file := filepath.Join(dir, "raft", "peers.json")
 	peers := func(text string) {
 		t.Helper()
@@ -46,11 +51,15 @@ func TestOneOfThreeServersIsLeft(t *testing.T) {
 	if got := left.ready().must(200, "GET", "/v1/kv/precious?raw", "").body; got != "data" {
 		t.Errorf("the key is %q", got)
 	}
+
+	newcomer(t, ownAddrs(t, 1)[0], "s4", left)
+	becomes(t, left, "s1", "s4")
 	if _, err := os.Stat(file); err == nil {
 		t.Error("the file is still there, for the next start")
 	}
-
-	newcomer(t, ownAddrs(t, 1)[0], "s4", left)
-	ps[1].run() // it was not lost after all, and becomes a follower
-	becomes(t, left, "s1", "s2", "s4")
+	left.must(200, "DELETE", "/v1/kv/precious", "")
+	if _, stderr, code := cli(t, "snapshot", "restore", "-http-addr="+left.ip+":8500", backup); code != 0 {
+		t.Fatalf("restore what -save wrote: exit %d: %s", code, stderr)
+	}
+	left.must(200, "GET", "/v1/kv/precious", "")
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/roster"
 	"praetor/raft"
 	"praetor/swim"
 )
@@ -41,9 +42,16 @@ func TestAServerSaysWhatItWaitsFor(t *testing.T) {
 
 func TestAServerSaysWhatItsClusterLacks(t *testing.T) {
 	c := raft.Configuration{Voters: []raft.Peer{{ID: "s1"}, {ID: "s2"}, {ID: "s3"}}}
-	got := leaderlessText(c, []swim.Member{{ID: "s1"}, {ID: "s2", State: swim.Dead}, {ID: "s9"}})
-	for _, want := range []string{"1 of its 3 servers that vote are to be seen, and 2 are needed", "docs/manual/recover.md"} {
-		if !strings.Contains(got, want) {
+	wiped := func(id string) swim.Member {
+		return swim.Member{ID: id, Name: id, Tags: map[string]string{roster.TagCluster: "0"}}
+	}
+	for want, others := range map[string][]swim.Member{
+		"1 of 3 voters are reachable with their logs, and 2 are needed; start the others": {{ID: "s2", State: swim.Dead}, {ID: "s9"}},
+		"cannot vote: s2, s3. Put their raft directories back, or read " + recoverPage:    {wiped("s2"), wiped("s3")},
+		"cannot vote: s2; start the others":                                               {wiped("s2")},
+		"check that they can reach each other's server port":                              {{ID: "s2"}},
+	} {
+		if got := leaderlessText(c, append(others, swim.Member{ID: "s1"})); !strings.Contains(got, want) {
 			t.Errorf("%q does not say %q", got, want)
 		}
 	}

@@ -80,7 +80,7 @@ func TestOnlyTheFirstAgentChecksAWrite(t *testing.T) {
 	}
 	w = httptest.NewRecorder()
 	r.Body = http.NoBody
-	transport.Handler(a.newAPI(t.Context()), a.cluster.(ownServer), "dc1", entropy.Source{}).ServeHTTP(w, r)
+	transport.Handler(a.newAPI(t.Context()), a.cluster.(gatedCluster).Cluster.(ownServer), "dc1", entropy.Source{}).ServeHTTP(w, r)
 	if w.Code == http.StatusForbidden {
 		t.Error("a forwarded request was judged by the address of its agent")
 	}

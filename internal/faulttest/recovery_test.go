@@ -155,7 +155,8 @@ func reviveOldServers(in *incident) {
 	in.sleep(pick(in.rng, 0, 3*time.Second, 10*time.Second))
 	heal()
 	in.carryOn()
-	in.replace(servers[1:]...)
+	in.sleep(45 * time.Second) // for gossip to reconnect; then each has rejoined or stopped
+	in.replace(without(servers, running(servers)...)...)
 }
 
 // divergeOldServers lets the old servers accept writes before they meet anybody

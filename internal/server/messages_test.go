@@ -19,6 +19,7 @@ var peerBodies = []PeerBody{
 	{Reply: &Reply{ID: 6, Result: state.Result{Index: 9, OK: true}}},
 	{Reply: &Reply{ID: 7, Result: state.Result{Index: 9, Err: "refused"}}},
 	{Reply: &Reply{ID: 8, Result: state.Result{OK: true, Data: []byte("a report")}}},
+	{Report: &Report{Cluster: 1 << 63, Term: 3, Last: raft.Position{Index: 9, Term: 2}, Recovering: true, Newcomer: true}},
 }
 
 func TestPeerBodiesSurviveTheWire(t *testing.T) {

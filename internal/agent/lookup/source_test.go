@@ -17,11 +17,11 @@ func TestTheConfigurationSaysHowFreshAnAnswerMustBe(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		{Config{}, "/v1/health/service/web?dc=dc2 "},
+		{Config{}, "/v1/health/service/web?dc=dc2&leader= "},
 		{Config{MaxStale: time.Minute}, "/v1/health/service/web?dc=dc2&max_stale=1m0s "},
-		{Config{Cache: true}, "/v1/health/service/web?cached=&dc=dc2 "},
-		{Config{Cache: true, MaxAge: 90 * time.Second}, "/v1/health/service/web?cached=&dc=dc2 max-age=90"},
-		{Config{Cache: true, MaxAge: time.Nanosecond}, "/v1/health/service/web?cached=&dc=dc2 max-age=1"},
+		{Config{Cache: true}, "/v1/health/service/web?cached=&dc=dc2&leader= "},
+		{Config{Cache: true, MaxAge: 90 * time.Second}, "/v1/health/service/web?cached=&dc=dc2&leader= max-age=90"},
+		{Config{Cache: true, MaxAge: time.Nanosecond}, "/v1/health/service/web?cached=&dc=dc2&leader= max-age=1"},
 	} {
 		got := ""
 		s := New(test.cfg, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

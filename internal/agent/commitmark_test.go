@@ -1,0 +1,38 @@
+package agent
+
+import (
+	"bytes"
+	"testing"
+	"time"
+
+	"praetor/internal/server"
+	"praetor/raft"
+)
+
+var sampleMark = server.Mark{Cluster: 7, Position: raft.Position{Index: 9, Term: 2}, Age: time.Second}
+
+func TestAMarkAgesOnDiskAndIsIgnoredIfCorrupt(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	b, want := encodeMark(sampleMark, now), sampleMark
+	want.Age += time.Hour
+	if got := decodeMark(b, now.Add(time.Hour)); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	for i := range b {
+		corrupt := bytes.Clone(b)
+		corrupt[i] ^= 1
+		if decodeMark(corrupt, now) != (server.Mark{}) || decodeMark(b[:i], now) != (server.Mark{}) {
+			t.Errorf("a fault at byte %d goes unnoticed", i)
+		}
+	}
+}
+
+func FuzzDecodeMark(f *testing.F) {
+	now := time.Unix(0, 0)
+	f.Add(encodeMark(sampleMark, now))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if m := decodeMark(b, now); m != (server.Mark{}) && decodeMark(encodeMark(m, now), now) != m {
+			t.Errorf("%+v does not survive encoding", m)
+		}
+	})
+}
