@@ -63,6 +63,8 @@ type memory struct {
 
 func (m *memory) View() *state.View { return m.view.Load() }
 
+func (*memory) Barrier(context.Context, state.ReadMode) error { return nil }
+
 func (m *memory) put(t *testing.T, key string) {
 	next, _, notify, err := m.View().Apply(state.KVCommand(kv.Command{Key: key, Value: []byte{byte(m.View().Index)}}))
 	if err != nil {
