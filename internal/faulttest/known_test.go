@@ -17,11 +17,7 @@ type knownFailure struct {
 	transient  bool              // it corrupts no state, so the run can go on
 }
 
-var knownFailures = []knownFailure{
-	{name: "a restarted server denies the names of other datacenters until it has rejoined the WAN", invariants: []invariant{neverAbsent},
-		detail: `^DNS (failover.query|\S+dc1.consul. A at .2|\S+dc2.consul. A at .1)`, transient: true},
-	{name: "a second cluster receives the requests for a datacenter", after: "start a second cluster"},
-}
+var knownFailures = []knownFailure{}
 
 // known returns the known failure that explains a violation, or nil. The caller holds r.mu.
 func (r *run) known(v violation) *knownFailure {
