@@ -43,10 +43,11 @@ func (a *API) coordinateDatacenters(c *call) (any, error) {
 			return all, nil
 		}
 	}
-	if err := a.cfg.Store.Barrier(c.r.Context(), state.Stale); err != nil {
+	v, err := a.view(c)
+	if err != nil {
 		return nil, err
 	}
-	cat := a.cfg.Store.View().Catalog
+	cat := v.Catalog
 	servers, _ := cat.Instances(catalog.ServersService, nil)
 	dc := DatacenterCoordinates{Datacenter: a.cfg.Datacenter, AreaID: "wan", Coordinates: []Coordinate{}}
 	for _, s := range servers {

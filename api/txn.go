@@ -61,14 +61,15 @@ func (a *API) txn(c *call) (any, error) {
 	switch refused := a.refusedOperations(c, ops); {
 	case refused != nil:
 		return c.outcome(state.Outcome{Errors: refused}), nil
-	case slices.ContainsFunc(ops, lacksSession):
-		return c.outcome(hopeless(a.cfg.Store.View(), ops)), nil
-	case writes:
+	case writes && !slices.ContainsFunc(ops, lacksSession):
 		return a.txnWrite(c, ops)
 	}
 	v, err := a.view(c)
 	if err != nil {
 		return nil, err
+	}
+	if writes {
+		return c.outcome(hopeless(v, ops)), nil
 	}
 	a.setReadHeaders(c, v.Shown())
 	return c.outcome(v.ReadTxn(ops)), nil

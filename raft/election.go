@@ -235,7 +235,9 @@ func (r *Raft) becomeFollower(term Term) {
 // happen in a correct cluster (raft 5.2).
 func (r *Raft) follow(leader NodeID) bool {
 	if r.role == Leader || r.leader != "" && r.leader != leader {
-		r.diverge("term %d has two leaders, %s and %s", r.hard.Term, r.leader, leader)
+		if r.log.last() > 0 { // an empty server hears the leaders of all clusters
+			r.diverge("term %d has two leaders, %s and %s", r.hard.Term, r.leader, leader)
+		}
 		return false
 	}
 	if r.role != Follower {

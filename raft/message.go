@@ -119,7 +119,7 @@ type ReadResponse struct {
 type StaleTerm struct{}
 
 // Fork tells a follower the last entry before the leader's epoch began. It has no
-// response, and older releases skip it.
+// response. Release c8ec05a7 skips it, and 5b49a2a must not be sent it.
 type Fork struct{ Last Position }
 
 func (Fork) body()          {}

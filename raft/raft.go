@@ -35,9 +35,10 @@ type Raft struct {
 	incoming *incoming   // a snapshot being received, or nil
 
 	// See recover.go.
-	fork     fork   // of the newest epoch for which it is known
-	rejoined Epoch  // the whole log was found in, or received from, a leader of this epoch
-	diverged string // why the server has stopped, or ""
+	fork      fork   // of the newest epoch for which it is known
+	forkWaits int    // messages that were ignored for lack of it
+	rejoined  Epoch  // the whole log was found in, or received from, a leader of this epoch
+	diverged  string // why the server has stopped, or ""
 }
 
 // New returns a server that starts at the time now and found st on its disk. It

@@ -96,6 +96,10 @@ func (r *Raft) sendFork(to NodeID) {
 	}
 }
 
+// maxForkWaits is how many messages a fenced server ignores while it waits for a
+// Fork. A leader that has compacted its log and restarted has none to send.
+const maxForkWaits = 5
+
 // mayDiscard reports whether the leader may replace this server's uncommitted
 // entries from index from on. If not, the server stops.
 func (r *Raft) mayDiscard(leader NodeID, from Index) bool {
@@ -105,6 +109,9 @@ func (r *Raft) mayDiscard(leader NodeID, from Index) bool {
 	f := r.fork
 	if f.epoch == r.hard.Term.Epoch() && f.last.Term.Epoch() == r.Epoch() && r.Last().Compare(f.last) <= 0 {
 		return true
+	}
+	if r.forkWaits++; f.epoch != r.hard.Term.Epoch() && r.forkWaits <= maxForkWaits {
+		return false // the Fork may have been lost; the leader repeats both messages
 	}
 	r.diverge("the cluster was recovered without this server (epoch %v, leader %s), and this server's log, which ends at %v, may have writes that the cluster lacks",
 		r.hard.Term.Epoch(), leader, r.Last())

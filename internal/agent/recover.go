@@ -149,18 +149,45 @@ func (a *Agent) retirePeersFile(outcome server.RecoveryOutcome) {
 	})
 }
 
-// explainDivergence adds to a raft.ErrDiverged what the operator must do. It is
-// called on the driver's loop.
-func (a *Agent) explainDivergence(err error) error {
-	if !errors.Is(err, raft.ErrDiverged) {
+// fileDiverged, in the log's directory, says why the server has stopped with
+// raft.ErrDiverged. While it exists, the server starts only to recover.
+const fileDiverged = "diverged.txt"
+
+// noteDivergence keeps a server that stops with raft.ErrDiverged from starting again,
+// and adds to the error what the operator must do. It is called on the driver's loop.
+func (a *Agent) noteDivergence(err error) error {
+	if !errors.Is(err, raft.ErrDiverged) || a.data == nil {
 		return err
 	}
+	reason := telemetry.WithNames(err.Error(), a.nameOf)
+	if err := errors.Join(os.MkdirAll(a.data.file("raft"), 0o700), durable.Replace(a.data.file("raft", fileDiverged), []byte(reason+"\n"))); err != nil {
+		a.log.Error("agent: cannot record that this server must not start again", "error", err)
+	}
+	return a.divergenceError(reason)
+}
+
+// checkDivergence returns the error with which the server has stopped before, unless
+// the operator has chosen to recover it.
+func (a *Agent) checkDivergence(recovering bool) error {
+	path := a.data.file("raft", fileDiverged)
+	reason, err := os.ReadFile(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case recovering:
+		return os.Remove(path)
+	}
+	return a.divergenceError(strings.TrimSpace(string(reason)))
+}
+
+func (a *Agent) divergenceError(reason string) error {
 	return fmt.Errorf(`%s.
 This server has stopped and has kept its log. To save its data, run
     praetor operator raft recover -data-dir=%s -save=diverged.snap
 Then, to rejoin the cluster, remove the directory %s and start the server again.
-If this server's history is the one to keep, read %s`,
-		telemetry.WithNames(err.Error(), a.nameOf), a.data.file(), a.data.file("raft"), recoverPage)
+If this server's history is the one to keep, read %s`, reason, a.data.file(), a.data.file("raft"), recoverPage)
 }
 
 // listedPeer is an element of peers.json.

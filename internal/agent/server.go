@@ -28,7 +28,7 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 		return err
 	}
 	a.lan = a.newLAN(c, core.Pool, ls.gossip)
-	d := newDriver(core, a.lan, func(err error) { a.fail(a.explainDivergence(err)) }, a.log)
+	d := newDriver(core, a.lan, func(err error) { a.fail(a.noteDivergence(err)) }, a.log)
 	d.recovered = a.retirePeersFile
 	a.driver = d
 	a.others = a.newDatacenters(ctx)
@@ -96,6 +96,9 @@ func (a *Agent) newServer(now time.Duration) (*server.Server, error) {
 			return nil, err
 		}
 		if cfg.Recovery, err = a.readPeersFile(stored); err != nil {
+			return nil, err
+		}
+		if err = a.checkDivergence(cfg.Recovery != nil); err != nil {
 			return nil, err
 		}
 		cfg.Mark = readMark(a.data.log.Disk)

@@ -86,7 +86,7 @@ func (s *Server) releaseStale() {
 // startRounds begins a round in each mode that has waiting reads and no round
 // under way.
 func (s *Server) startRounds(now time.Duration) {
-	if s.raft.Leader() == "" {
+	if s.usableLeader() == "" {
 		return
 	}
 	b := &s.barriers

@@ -52,7 +52,8 @@
 // Package roster, beneath this one, is how agents find the servers in gossip.
 //
 // A new message to a server, or a new field in one, is sent only if levelOfServer
-// says that the receiver knows it. Servers skip messages of an unknown kind.
+// says that the receiver knows it. Servers after the first release skip messages of
+// an unknown kind.
 // [state.Level] says how commands and formats change.
 //
 // Invariants:

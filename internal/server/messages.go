@@ -122,7 +122,19 @@ func DecodePeer(b []byte) (PeerBody, error) {
 	}
 }
 
+// isOptional reports whether the receiver may be one that does not know the message.
+func (b PeerBody) isOptional() bool {
+	if b.Raft == nil {
+		return b.Report != nil
+	}
+	_, fork := b.Raft.Body.(raft.Fork)
+	return fork
+}
+
 // send addresses a message to another server.
 func (s *Server) send(to raft.NodeID, b PeerBody) {
+	if b.isOptional() && s.isOlder(to, state.FirstLevel+1) {
+		return // the first release closes the connection on an unknown message
+	}
 	s.out.Peers = append(s.out.Peers, PeerMessage{To: to, Addr: s.addrOf(to), Body: b})
 }

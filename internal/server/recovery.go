@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"praetor/internal/roster"
+	"praetor/internal/state"
 	"praetor/internal/wire"
 	"praetor/raft"
 )
@@ -88,6 +89,9 @@ type report struct {
 
 const (
 	surveyInterval = 200 * time.Millisecond
+	// aloneWait is how long a recovery waits while gossip knows nobody. All servers in
+	// this log may have been replaced, and joining gets past one of them per second.
+	aloneWait = 6 * time.Second
 	// stragglerWait is how long a recovery waits for a silent server that the
 	// operator has listed or that is alive in gossip.
 	stragglerWait = 10 * time.Second
@@ -190,6 +194,9 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	}
 	r.obstacle = ""
 	wait, seen := s.leaderWait(), s.gossipEpoch
+	if len(s.Pool.Members()) == 1 {
+		wait = max(wait, aloneWait)
+	}
 	for _, id := range others {
 		p, responded := r.reports[id]
 		if !responded && (members.IsVoter(id) || s.isLive(id)) {
@@ -296,6 +303,25 @@ func (s *Server) recovered() (names []string) {
 // Gossip tells of it even if the server port is blocked. Unlike Raft's fence, that is
 // not durable, because any member of the gossip pool could claim it.
 func (s *Server) missedRecovery() bool { return s.raft.Fenced() || s.gossipEpoch > s.raft.Epoch() }
+
+// usableLeader returns the leader, unless that may lead a history that has ended.
+func (s *Server) usableLeader() raft.NodeID {
+	if s.missedRecovery() {
+		return ""
+	}
+	return s.raft.Leader()
+}
+
+// epochLevel is the first level whose servers are fenced by a recovery.
+const epochLevel state.Level = 4
+
+// isUnfenced reports whether a message would let servers of an older release depose
+// the leader of a recovered cluster. They adopt its term and then campaign with the
+// old history.
+func (s *Server) isUnfenced(m *raft.Message) bool {
+	return m.Term > s.raft.Term() && s.isLeader() && s.raft.Epoch() > 0 && m.Term.Epoch() == s.raft.Epoch() &&
+		s.levelOfServer(m.From) < epochLevel && !s.raft.Config().IsVoter(m.From)
+}
 
 // holdBack keeps this server from leading while another one should.
 func (s *Server) holdBack(now time.Duration) {

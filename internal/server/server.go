@@ -167,7 +167,7 @@ func (s *Server) Deadline() time.Duration {
 	if at, ok := s.barriers.nextExpiry(); ok {
 		d = min(d, at)
 	}
-	if at, ok := s.barriers.nextRound(); ok && s.raft.Leader() != "" {
+	if at, ok := s.barriers.nextRound(); ok && s.usableLeader() != "" {
 		d = min(d, at)
 	}
 	if at, ok := s.coordinates.deadline(); ok {
@@ -200,6 +200,8 @@ func (s *Server) Deadline() time.Duration {
 // ReceivePeer takes in a message from another server.
 func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 	switch {
+	case b.Raft != nil && s.isUnfenced(b.Raft):
+		s.traceRefusal(now, swim.Member{ID: string(from), Name: s.nameOf(from), Addr: s.addrOf(from)}, "runs an older release with the history from before the recovery; stop it and remove its raft directory")
 	case b.Raft != nil:
 		s.raft.Receive(now, *b.Raft)
 		if s.raft.Leader() == from {

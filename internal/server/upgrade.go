@@ -22,6 +22,12 @@ func (s *Server) levelOfServer(id raft.NodeID) state.Level {
 	return state.FirstLevel
 }
 
+// isOlder reports whether gossip shows a server with a level below the given one.
+func (s *Server) isOlder(id raft.NodeID, level state.Level) bool {
+	m, known := s.memberOf(id)
+	return known && roster.AgentOf(m).Level < level
+}
+
 // oldest returns the server of the configuration with the lowest level.
 func (s *Server) oldest() (oldest raft.NodeID, level state.Level) {
 	oldest, level = s.cfg.ID, s.cfg.Level

@@ -102,7 +102,7 @@ func (s *Server) dispatch(now time.Duration, w *write) {
 		s.propose(now, w)
 		return
 	}
-	leader := s.raft.Leader()
+	leader := s.usableLeader()
 	if leader == "" && w.askAny {
 		leader = s.anyServer()
 	}
