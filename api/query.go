@@ -157,6 +157,10 @@ func (a *API) queryExplain(c *call, name string) (any, error) {
 	return QueryExplanation{c.queryShape(q)}, c.who.Require(onQuery(q, acl.Read)...)
 }
 
+// HeaderIncomplete marks the empty result of a prepared query that could not ask all
+// of its failover datacenters.
+const HeaderIncomplete = "X-Praetor-Incomplete"
+
 // queryExecute executes a query and answers its result. As in Consul, it does
 // not block: the order changes each time, and there is no way to wait for
 // changes in another datacenter.
@@ -178,6 +182,10 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 	}
 	if limit := c.q.number("limit"); limit > 0 && limit < uint64(len(e.Instances)) {
 		e.Instances = e.Instances[:limit]
+	}
+	if len(e.Instances) == 0 && e.Silent > 0 { // the status stays 200, as in Consul
+		c.w.Header().Set(HeaderIncomplete, "true")
+		c.warn("a failover datacenter did not respond, so there may be instances")
 	}
 	out := QueryExecution{Service: q.Service.Service, Nodes: mapped(e.Instances, entryShape),
 		DNS: q.DNS, Datacenter: e.Datacenter, Failovers: e.Failovers}

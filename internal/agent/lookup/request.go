@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"praetor/api"
 	"praetor/dns"
 	"praetor/internal/access"
 )
@@ -45,6 +46,8 @@ func (s *Source) get(ctx context.Context, path string, q url.Values, into any) e
 		return fmt.Errorf("%w: %s", dns.ErrUnknownDatacenter, text)
 	case a.status != http.StatusOK:
 		return &statusError{a.status, text}
+	case a.header.Get(api.HeaderIncomplete) != "":
+		return errors.New("a failover datacenter did not respond")
 	}
 	if err := json.Unmarshal(a.body.Bytes(), into); err != nil {
 		return fmt.Errorf("decode the answer of %s: %w", path, err)

@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"praetor/api"
 	"praetor/catalog"
 )
 
@@ -114,4 +116,14 @@ func TestASilentDatacenterHoldsUpFewClients(t *testing.T) {
 			t.Errorf("when it is dark again, a client waits %v, want %v", took, failoverTime/2)
 		}
 	})
+}
+
+func TestAnIncompleteRemoteQueryIsAnErrorAndNotAnEmptyResult(t *testing.T) {
+	s := New(Config{Datacenter: "dc1"}, nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set(api.HeaderIncomplete, "true")
+		fmt.Fprint(w, `{"Nodes": []}`)
+	}))
+	if a, err := s.Query(t.Context(), nil, "dc2", "db", catalog.Asker{}); err == nil {
+		t.Errorf("got %+v, want an error", a)
+	}
 }
