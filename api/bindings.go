@@ -23,7 +23,7 @@ type DatacenterBindings interface {
 // DatacenterCluster is a cluster that has or claims a datacenter's name.
 type DatacenterCluster struct {
 	Cluster string   // its ID in hexadecimal; "" if the name has no cluster yet
-	Epoch   string   // its latest recovery in hexadecimal; "0" if it had none
+	Epoch   string   // the time of its latest recovery and a number; "0" if it had none
 	Servers []string // as the WAN pool calls them, such as "n4.dc2"
 }
 

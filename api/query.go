@@ -183,6 +183,9 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 	if limit := c.q.number("limit"); limit > 0 && limit < uint64(len(e.Instances)) {
 		e.Instances = e.Instances[:limit]
 	}
+	if err := state.ConfirmAbsence(a.cfg.Store); len(e.Instances) == 0 && err != nil {
+		return nil, err
+	}
 	if len(e.Instances) == 0 && e.Silent > 0 { // the status stays 200, as in Consul
 		c.w.Header().Set(HeaderIncomplete, "true")
 		c.warn("a failover datacenter did not respond, so there may be instances")
@@ -207,7 +210,7 @@ func (a *API) resolve(c *call, name string) (*catalog.Query, *state.View, error)
 	switch {
 	case errors.Is(err, catalog.ErrNoQuery):
 		a.setReadHeaders(c, index) // some clients need them on a 404 too
-		return nil, nil, errNoQuery
+		return nil, nil, cmp.Or(state.ConfirmAbsence(a.cfg.Store), errNoQuery)
 	case err != nil:
 		return nil, nil, Invalidf("%v", err)
 	}

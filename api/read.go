@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"reflect"
 	"runtime"
 	"strconv"
 	"strings"
@@ -43,6 +45,9 @@ func (a *API) read(c *call, eval evaluate) (any, error) {
 	if r, ok := value.(refusal); ok {
 		err = r.error
 	}
+	if unsure := state.ConfirmAbsence(a.cfg.Store); unsure != nil && isEmpty(reflect.ValueOf(value)) {
+		err = cmp.Or(err, unsure)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -51,6 +56,24 @@ func (a *API) read(c *call, eval evaluate) (any, error) {
 	}
 	a.setReadHeaders(c, index)
 	return value, nil
+}
+
+// isEmpty reports whether the result of a read says that there is nothing.
+func isEmpty(v reflect.Value) bool {
+	switch v.Kind() {
+	case reflect.Invalid:
+		return true
+	case reflect.Slice, reflect.Map:
+		return v.Len() == 0 && v.Type() != reflect.TypeFor[raw]() // raw is the value of a key that exists
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if !isEmpty(v.Field(i)) {
+				return false
+			}
+		}
+		return true
+	}
+	return v.IsZero()
 }
 
 // indexed is an answer that determines its own index: the one from which the

@@ -34,6 +34,9 @@ func (a *API) snapshotSave(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if state.ConfirmAbsence(a.cfg.Store) != nil {
+		c.warn("this server has had no leader since its start; the snapshot lacks whatever was written while it was down")
+	}
 	servers, index := a.cfg.Store.RaftServers()
 	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.Shown()), Index: v.Shown(), Term: v.Term, ConfigurationIndex: index}
 	switch format := c.q.text("format"); {

@@ -72,7 +72,11 @@ func (a *API) txn(c *call) (any, error) {
 		return c.outcome(hopeless(v, ops)), nil
 	}
 	a.setReadHeaders(c, v.Shown())
-	return c.outcome(v.ReadTxn(ops)), nil
+	out := v.ReadTxn(ops)
+	if len(out.Errors) > 0 || len(out.Results) < len(ops) {
+		err = state.ConfirmAbsence(a.cfg.Store)
+	}
+	return c.outcome(out), err
 }
 
 // lacksSession reports whether an operation on a lock names no session.

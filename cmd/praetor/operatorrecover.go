@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -48,9 +49,12 @@ To cancel before the start, remove raft/peers.json from the data directory.
 			case *dir == "":
 				return usageError("-data-dir is needed")
 			case *show && *yes:
-				return usageError("-show and -yes are given, and one of them is needed")
+				return usageError("-show and -yes cannot be combined")
 			case *save != "" && *yes:
 				return usageError("-save changes nothing, so it cannot be combined with -yes")
+			}
+			if _, err := os.Stat(*save); err == nil {
+				return fmt.Errorf("%s exists; choose another file", *save)
 			}
 			r, err := agent.OpenRecovery(*dir, agent.LogDisk{})
 			if err != nil {

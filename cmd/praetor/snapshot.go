@@ -82,6 +82,11 @@ func appendParts(ctx context.Context, c *invocation, name, parts string) (string
 }
 
 func snapshotSave(ctx context.Context, c *invocation, name string, stale bool) error {
+	if stale {
+		if leader, err := c.client.Status.Leader(ctx); err == nil && leader == "" {
+			c.warn([]string{"the server has no leader, so the snapshot may lack writes that other servers have"})
+		}
+	}
 	return saveVerified(c, name, func(w io.Writer) error { return c.client.Snapshot.Save(ctx, stale, w) })
 }
 

@@ -51,7 +51,7 @@ func (d *datacenters) Bindings(ctx context.Context) ([]api.DatacenterBinding, er
 }
 
 func apiCluster(id roster.Identity, servers []wan.Server) api.DatacenterCluster {
-	c := api.DatacenterCluster{Epoch: fmt.Sprintf("%x", uint64(id.Epoch)), Servers: []string{}}
+	c := api.DatacenterCluster{Epoch: id.Epoch.String(), Servers: []string{}}
 	if id.Cluster != 0 {
 		c.Cluster = hex(id.Cluster)
 	}
@@ -152,6 +152,8 @@ func choose(l wan.Listing, cluster string, running []string) (none wan.Candidate
 		return none, api.Invalidf("No cluster waits to be accepted as %q. Wait until the new one has a leader, run 'praetor join -wan ADDRESS' here with the address of one of its servers, and then repeat this command", l.Name)
 	case i < 0, cluster == "" && len(l.Candidates) > 1:
 		return none, api.Invalidf("These clusters wait to be accepted as %q: %s. Select one with -cluster (?cluster= in HTTP)", l.Name, strings.Join(described, "; "))
+	case l.Candidates[i].Cluster == l.Cluster:
+		return none, api.Invalidf("Datacenter %q was not rebuilt: %v", l.Name, wan.ErrMissedRecovery)
 	}
 	return l.Candidates[i], nil
 }

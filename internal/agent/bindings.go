@@ -180,9 +180,20 @@ func (b *binder) change(f func(*wan.Directory)) {
 		b.hasFile, b.failed = b.hasFile || err == nil, err
 	}
 	b.stored = now
+	b.noteOwnEpoch()
 	b.others.Change(func(d *wan.Directory) { d.Stored(now) }) // also after a failure: the other servers have them
 	if rebound || sighted {
 		b.look()
+	}
+}
+
+// noteOwnEpoch tells the server if other datacenters know of a recovery that it has missed.
+func (b *binder) noteOwnEpoch() {
+	self := b.driver.server.Status().Identity
+	for _, own := range b.stored {
+		if strings.EqualFold(own.Name, b.cfg.Node.Datacenter) && own.Cluster == self.Cluster && own.Epoch > self.Epoch {
+			b.driver.TryPost(func(time.Duration) { b.driver.server.NoteEpoch(own.Epoch) }) // the next round repeats it
+		}
 	}
 }
 

@@ -41,7 +41,7 @@ func (a *Agent) reportWaiting(ctx context.Context) {
 		}
 		expect, members := a.cfg.Server.Expect, a.lan.Members()
 		if st := a.driver.server.Status(); len(st.Config.Voters) > 0 {
-			if leaderless && st.Leader == "" {
+			if (leaderless || st.Obstacle != "") && st.Leader == "" {
 				a.log.Warn("agent: " + cmp.Or(st.Obstacle, leaderlessText(st.Config, members)))
 			}
 			leaderless = st.Leader == ""

@@ -28,30 +28,42 @@ func (g gatedCluster) admit(ctx context.Context) error {
 	return err
 }
 
+// confirm returns the error of a lookup, which may have found nothing.
+func (g gatedCluster) confirm(found bool, err error) error {
+	if found || err != nil {
+		return err
+	}
+	return state.ConfirmAbsence(g.replica)
+}
+
 func (g gatedCluster) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
 	if err := g.admit(ctx); err != nil {
 		return nil, err
 	}
-	return g.Cluster.Node(ctx, dc, name)
+	n, err := g.Cluster.Node(ctx, dc, name)
+	return n, g.confirm(n != nil, err)
 }
 
 func (g gatedCluster) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
 	if err := g.admit(ctx); err != nil {
 		return nil, err
 	}
-	return g.Cluster.Service(ctx, dc, name)
+	all, err := g.Cluster.Service(ctx, dc, name)
+	return all, g.confirm(len(all) > 0, err)
 }
 
 func (g gatedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
 	if err := g.admit(ctx); err != nil {
 		return dns.Holders{}, err
 	}
-	return g.Cluster.ByAddress(ctx, dc, ip)
+	h, err := g.Cluster.ByAddress(ctx, dc, ip)
+	return h, g.confirm(len(h.Nodes)+len(h.Services) > 0, err)
 }
 
 func (g gatedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, who catalog.Asker) (*dns.QueryAnswer, error) {
 	if err := g.admit(ctx); err != nil {
 		return nil, err
 	}
-	return g.Cluster.Query(ctx, rng, dc, name, who)
+	a, err := g.Cluster.Query(ctx, rng, dc, name, who)
+	return a, g.confirm(a != nil && len(a.Execution.Instances) > 0, err)
 }

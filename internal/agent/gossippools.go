@@ -46,7 +46,9 @@ func (a *Agent) buildClient(ctx context.Context, c loop.Clock, ls *listeners) er
 	}
 	g := a.gossipConfig()
 	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.id, a.opts.Rand.NewRand()
-	g.Tags = a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
+	home, _ := a.remote.Servers()
+	g.Tags = a.clientTags(home)
+	a.remote.Recovered = func(home roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(home)) } // fails if the agent stops
 	core, err := swim.New(c.Now(), g)
 	if err != nil {
 		return err
@@ -54,6 +56,16 @@ func (a *Agent) buildClient(ctx context.Context, c loop.Clock, ls *listeners) er
 	a.lan = a.newLAN(c, core, ls.gossip)
 	a.remote.SetMembers(a.lan.Members())
 	return nil
+}
+
+// clientTags returns the gossip tags of a client agent. After a recovery they include
+// its epoch, which keeps servers that return with the older history from serving.
+func (a *Agent) clientTags(home roster.Identity) map[string]string {
+	tags := a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
+	if home.Epoch != 0 {
+		home.SetTags(tags)
+	}
+	return tags
 }
 
 // buildWAN makes the agent a member of the pool of all datacenters, if it has a

@@ -117,6 +117,9 @@ func (a *Agent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	path := a.data.file("raft", filePeers)
 	b, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(a.data.file(filePeers)); err == nil {
+			a.log.Warn("agent: " + a.data.file(filePeers) + " has no effect; to recover the cluster, move it to " + path)
+		}
 		return nil, nil
 	}
 	old, e := raft.StoredConfiguration(s)
@@ -142,11 +145,12 @@ func (a *Agent) retirePeersFile(outcome server.RecoveryOutcome) {
 	if outcome == server.RecoveryIgnored {
 		suffix = ".ignored"
 	}
-	a.goRun(func() {
-		if err := errors.Join(os.Rename(path, path+suffix), durable.SyncDir(filepath.Dir(path))); err != nil {
-			a.log.Error("agent: remove "+path+", or the next start will try another recovery", "error", err)
-		}
-	})
+	if err := errors.Join(os.Rename(path, path+suffix), durable.SyncDir(filepath.Dir(path))); err != nil {
+		a.log.Error("agent: remove "+path+", or the next start will try another recovery", "error", err)
+	}
+	if a.others != nil && a.others.binder != nil {
+		a.others.binder.look() // tells the other datacenters of the new epoch
+	}
 }
 
 // fileDiverged, in the log's directory, says why the server has stopped with
@@ -185,9 +189,9 @@ func (a *Agent) checkDivergence(recovering bool) error {
 func (a *Agent) divergenceError(reason string) error {
 	return fmt.Errorf(`%s.
 This server has stopped and has kept its log. To save its data, run
-    praetor operator raft recover -data-dir=%s -save=diverged.snap
+    praetor operator raft recover -data-dir=%s -save=%s-diverged.snap
 Then, to rejoin the cluster, remove the directory %s and start the server again.
-If this server's history is the one to keep, read %s`, reason, a.data.file(), a.data.file("raft"), recoverPage)
+If this server's history is the one to keep, read %s`, reason, a.data.file(), a.cfg.Node.Name, a.data.file("raft"), recoverPage)
 }
 
 // listedPeer is an element of peers.json.

@@ -35,6 +35,9 @@ func (d *driver) Barrier(ctx context.Context, mode state.ReadMode) error {
 // caughtUp reports whether the View has a known age, which stale reads require.
 func (d *driver) caughtUp() bool { return d.server.LastContact(d.Now()) != server.UnknownAge }
 
+// Resumed is for state.ConfirmAbsence.
+func (d *driver) Resumed() bool { return d.server.Resumed() }
+
 // Write implements api.Store.
 func (d *driver) Write(ctx context.Context, cmd []byte) (state.Result, error) {
 	begun := time.Now()

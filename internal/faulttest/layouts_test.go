@@ -41,6 +41,9 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"peers.json with wiped servers", three, 1, peersFileWithWiped},
 		{"old servers return", three, 3, reviveOldServers},
 		{"old servers have written", three, 2, divergeOldServers},
+		{"old servers meet a restarted client", three, 1, func(in *incident) { reviveWithWitness(in, in.dc.nodes[3:]) }},
+		{"old servers meet another datacenter", two, 1, func(in *incident) { reviveWithWitness(in, in.dcs[1].nodes) }},
+		{"a laggard restarts alone", three, 1, restartLaggard},
 		{"initial TTL status", layout{Servers: []int{1}, Encryption: "none"}, 8, restartBeforeReport},
 	} {
 		for seed := range c.seeds {

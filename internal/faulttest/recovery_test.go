@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -226,5 +227,41 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 	in.operator.awaitHealth()
 	for _, n := range in.dc.nodes {
 		u.at(n).get("kv/side?raw").is("winner")
+	}
+}
+
+// reviveWithWitness starts the old servers while the recovered one is down. Only the
+// witnesses know of the recovery, from their disks. A second recovery then prevails.
+func reviveWithWitness(in *incident, witnesses []*node) {
+	in.allowExits()
+	servers := in.loseQuorum()
+	in.recoverAlone(servers[0])
+	servers[0].start()
+	in.awaitLeader(servers[0])
+	in.sleep(2 * time.Second)
+	in.powerOff(running(in.nodes)...)
+	for _, n := range slices.Concat(witnesses, servers[1:]) {
+		n.start()
+	}
+	u := in.checks(oneHolder)
+	for _, n := range []*node{servers[1], witnesses[0], servers[2]} {
+		if r := u.at(n).change(func(v *user) { v.dc = in.dc }).send("PUT", "kv/lock", "old"); !r.failed() {
+			u.failf("%v; want an error from servers that have missed a recovery", r)
+		}
+	}
+	servers[1].stop()
+	in.writePeersFile(servers[1], servers[1:])
+	servers[1].start()
+	in.awaitLeader(servers[1])
+	in.at(servers[1]).put("kv/side", "second")
+	servers[0].start()
+	u = u.checks(durable)
+	u.within(recoveryTime, func() {
+		if servers[0].up() {
+			u.failf("%s still runs with the history of the first recovery", servers[0])
+		}
+	})
+	for _, n := range slices.Concat(witnesses, servers[1:]) {
+		u.within(time.Minute, func() { u.at(n).change(func(v *user) { v.dc = in.dc }).do("GET", "kv/side?raw", nil).is("second") })
 	}
 }

@@ -113,3 +113,33 @@ func boundDNS(in *incident) {
 		}
 	}
 }
+
+// restartLaggard starts only a server that has missed writes. It serves what it has,
+// and denies nothing.
+func restartLaggard(in *incident) {
+	n := without(in.dc.servers, in.leader)[0]
+	in.sleep(time.Second)
+	n.stop()
+	writer := in.at(in.leader)
+	writer.put("kv/late/key", "x")
+	writer.put("catalog/register", object{"Node": "late", "Address": "192.0.2.2", "Service": object{"Service": "late"}})
+	writer.do("POST", "query", object{"Name": "late", "Service": object{"Service": "late"}}).ok()
+	in.powerOff(running(in.dc.servers)...)
+	n.start()
+	in.sleep(5 * time.Second)
+	for _, via := range running(in.dc.nodes) {
+		u := in.at(via).checks(neverAbsent)
+		u.within(10*time.Second, func() { u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).is(in.dc.name) })
+		for _, path := range []string{"kv/late/key?", "kv/late/?keys&", "kv/late/?recurse&", "health/service/late?", "health/node/late?",
+			"catalog/service/late?cached&", "catalog/node/late?", "catalog/node-services/late?", "query/late/execute?"} {
+			u.send("GET", path+"stale", nil).code(500)
+		}
+		u.send("PUT", "txn?stale", []object{kvOp("get", "late/key", "")}).code(500)
+		for _, name := range []string{"late.service", "late.node", "late.query"} {
+			u.sendDNS(name, dns.TypeA).code(500)
+		}
+	}
+	in.operator.restartAll()
+	in.operator.awaitHealth()
+	in.at(n).get("kv/never-written?stale").code(404)
+}

@@ -20,7 +20,7 @@ const (
 	TagBootstrap  = "bootstrap" // "1" on a server that was started as the only voter
 	TagLevel      = "level"     // of a server: its Level; without the tag it has FirstLevel
 	TagCluster    = "cluster"   // of a server: the ID of its cluster in hexadecimal; 0 if it belongs to none
-	TagEpoch      = "epoch"     // of a server in a recovered cluster: its log's raft.Epoch in hexadecimal
+	TagEpoch      = "epoch"     // in a recovered cluster: a raft.Epoch in hexadecimal; a client then has TagCluster too
 	// TagPortWAN is the port of a server in the pool of all datacenters.
 	TagPortWAN = "wan_join_port"
 	// TagTurn counts how often the servers of a datacenter have left the pool of all

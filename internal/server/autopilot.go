@@ -235,7 +235,7 @@ func moveTo(c *raft.Configuration, id raft.NodeID, addr netip.AddrPort) bool {
 func (s *Server) traceRefusal(now time.Duration, m swim.Member, format string, args ...any) {
 	if why := fmt.Sprintf(format, args...); s.duties.refused[m.ID] != why {
 		s.duties.refused[m.ID] = why
-		s.trace(now, "cluster: %s at %v %s", m.Name, m.Addr, why)
+		s.warn(now, "cluster: %s at %v %s", m.Name, m.Addr, why)
 	}
 }
 

@@ -118,10 +118,12 @@ func (s *Server) memberChanged(e swim.Event) {
 	d.dirty[e.Member.Name] = true
 	s.noteReaped(e)
 	s.membersChanged = true
+	if max(roster.AgentOf(e.Member).Epoch, s.gossipEpoch) > s.raft.Epoch() {
+		s.noteEpochs()
+	}
 	if a := roster.AgentOf(e.Member); a.Server && a.Addr.IsValid() {
 		id := raft.NodeID(e.Member.ID)
 		d.members = true
-		s.noteEpochs()
 		if m, ok := s.memberOf(id); ok { // the server may be back under another name, and e about the old name
 			a = roster.AgentOf(m)
 		}

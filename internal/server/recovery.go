@@ -10,6 +10,7 @@ import (
 	"praetor/internal/state"
 	"praetor/internal/wire"
 	"praetor/raft"
+	"praetor/swim"
 )
 
 // Recovery is an operator's request to continue with the given servers, because a
@@ -136,15 +137,15 @@ func (s *Server) receiveReport(now time.Duration, from raft.NodeID, p *Report) {
 // runRecovery repeats the survey until the recovery has ended.
 func (s *Server) runRecovery(now time.Duration) {
 	r := s.recovery
-	if r == nil || now < r.nextSurvey {
+	if r != nil && r.applied && raft.Term(s.machine.View.Term).Epoch() == s.raft.Epoch() {
+		s.endRecovery(RecoveryApplied) // the request must outlive a crash until now
+	}
+	if s.recovery == nil || now < r.nextSurvey {
 		return
 	}
 	r.nextSurvey = now + surveyInterval
 	switch {
-	case r.applied && s.machine.View.Term < uint64(s.raft.Epoch().FirstTerm()):
-		return // the request must outlive a crash until then
 	case r.applied:
-		s.endRecovery(RecoveryApplied)
 		return
 	case s.raft.Leader() != "" || !s.surveying():
 		s.dropRecovery(now, s.raft.Term())
@@ -193,7 +194,7 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 		return
 	}
 	r.obstacle = ""
-	wait, seen := s.leaderWait(), s.gossipEpoch
+	wait, seen := s.leaderWait(), s.knownEpoch()
 	if len(s.Pool.Members()) == 1 {
 		wait = max(wait, aloneWait)
 	}
@@ -207,7 +208,7 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	if now-r.since < wait {
 		return
 	}
-	if old := s.raft.Config(); sameVoters(members, old) && !old.Joint() && !s.raft.Newcomer() && !s.missedRecovery() && seen <= s.raft.Epoch() {
+	if old := s.raft.Config(); sameVoters(members, old) && !old.Joint() && !s.raft.Newcomer() && seen <= s.raft.Epoch() {
 		s.warn(now, "recovery: not needed, because these servers are the voters already")
 		s.endRecovery(RecoveryIgnored)
 	} else if err := s.raft.Recover(now, members, s.raft.NextEpoch(seen, s.cfg.Recovery.Unix)); err != nil {
@@ -250,9 +251,9 @@ func (s *Server) recoveryObstacle(now time.Duration, others []raft.NodeID, membe
 			present++
 		}
 	}
-	if s.gossipEpoch > s.raft.Epoch() {
+	if names := s.recovered(); len(names) > 0 {
 		return fmt.Sprintf("refused, because the cluster was already recovered (epoch %v) and this server lacks what was written since. Start %s; if it is lost too, run 'praetor force-leave' for it",
-			s.gossipEpoch, strings.Join(s.recovered(), ", "))
+			s.knownEpoch(), strings.Join(names, ", "))
 	}
 	if need := len(members.Voters)/2 + 1; present < need {
 		return fmt.Sprintf("waits for %d of the %d listed voters to be running", need, len(members.Voters))
@@ -272,27 +273,41 @@ func (s *Server) dropRecovery(now time.Duration, term raft.Term) {
 		s.endRecovery(RecoveryApplied)
 		return
 	}
-	s.warn(now, "recovery: not needed on this server, because the cluster has a leader or this server is to have no vote; nothing was changed")
+	reason := "the cluster has a leader"
+	if !s.surveying() {
+		reason = "the request gives this server no vote"
+	}
+	s.warn(now, "recovery: not needed on this server, because %s; nothing was changed", reason)
 	s.endRecovery(RecoveryIgnored)
 }
 
 func (s *Server) endRecovery(outcome RecoveryOutcome) { s.recovery, s.out.Recovery = nil, outcome }
 
-// noteEpochs updates gossipEpoch. A failed server counts: its history is still the
-// newest one.
+// noteEpochs updates gossipEpoch. A server counts even if it has failed or was forced
+// to leave: it could return, and only a later recovery takes precedence over its
+// history. A client agent counts while it runs.
 func (s *Server) noteEpochs() {
 	s.gossipEpoch = 0
 	for _, m := range s.Pool.Members() {
-		if a := roster.AgentOf(m); a.Server && a.Cluster == s.raft.Cluster() && !m.State.Gone() {
+		if a := roster.AgentOf(m); a.Cluster == s.raft.Cluster() && (m.State.Live() || a.Server && m.State != swim.Pruned) {
 			s.gossipEpoch = max(s.gossipEpoch, a.Epoch)
 		}
 	}
 }
 
-// recovered returns the names of the servers that have gossipEpoch.
+// NoteEpoch tells the server the latest epoch in which another datacenter has seen
+// its cluster.
+func (s *Server) NoteEpoch(e raft.Epoch) { s.remoteEpoch = e }
+
+// knownEpoch returns the latest epoch that the server has heard of in any way.
+func (s *Server) knownEpoch() raft.Epoch {
+	return max(s.raft.Term().Epoch(), s.gossipEpoch, s.remoteEpoch)
+}
+
+// recovered returns the names of the servers with a later epoch that may return.
 func (s *Server) recovered() (names []string) {
 	for _, m := range s.Pool.Members() {
-		if a := roster.AgentOf(m); a.Cluster == s.raft.Cluster() && a.Epoch == s.gossipEpoch && !m.State.Gone() {
+		if a := roster.AgentOf(m); a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() {
 			names = append(names, m.Name)
 		}
 	}
@@ -300,9 +315,9 @@ func (s *Server) recovered() (names []string) {
 }
 
 // missedRecovery reports whether this server knows of a later epoch than its log has.
-// Gossip tells of it even if the server port is blocked. Unlike Raft's fence, that is
-// not durable, because any member of the gossip pool could claim it.
-func (s *Server) missedRecovery() bool { return s.raft.Fenced() || s.gossipEpoch > s.raft.Epoch() }
+// Other agents tell of it even if the recovered servers are unreachable. Unlike Raft's
+// fence, that is not durable, because any member of the gossip pool could claim it.
+func (s *Server) missedRecovery() bool { return s.inCluster() && s.knownEpoch() > s.raft.Epoch() }
 
 // usableLeader returns the leader, unless that may lead a history that has ended.
 func (s *Server) usableLeader() raft.NodeID {
@@ -342,8 +357,8 @@ func (s *Server) obstacle() string {
 	case s.surveying() && s.recovery.obstacle != "":
 		return "recovery: " + s.recovery.obstacle
 	case s.missedRecovery():
-		return fmt.Sprintf("the cluster was recovered without this server (epoch %v); start the recovered servers, and check that they can reach this one",
-			max(s.gossipEpoch, s.raft.Term().Epoch()))
+		return fmt.Sprintf("the cluster was recovered without this server (epoch %v); start the recovered servers, and check that they can reach this one. If they are lost too, recover again",
+			s.knownEpoch())
 	}
 	return ""
 }

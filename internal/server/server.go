@@ -69,6 +69,7 @@ type Server struct {
 	membersChanged bool          // since the last Status
 	meetUntil      time.Duration // see Config.MeetTimeout; 0 once the wait is over
 	gossipEpoch    raft.Epoch    // the highest that gossip shows for this cluster
+	remoteEpoch    raft.Epoch    // see NoteEpoch
 
 	published atomic.Pointer[state.View]
 	lease     atomic.Int64 // nanoseconds: View is current until then

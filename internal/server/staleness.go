@@ -30,8 +30,9 @@ const UnknownAge time.Duration = math.MaxInt64
 //	 3 s                              1000     1 s
 //	 4 s   heartbeat, commit 1000     1000     4 s
 type contact struct {
-	at   atomic.Int64 // nanoseconds, or never
-	open bool         // at was not never at the last openGate
+	at      atomic.Int64 // nanoseconds, or never
+	resumed atomic.Bool  // at is diskAt
+	open    bool         // at was not never at the last openGate
 
 	// The message whose commit index is awaited. It is not replaced by newer ones:
 	// under constant writes the newest is always ahead of what is applied.
@@ -112,6 +113,10 @@ func (s *Server) resume(now time.Duration, stored raft.Stored) {
 	}
 }
 
+// Resumed reports whether the View is the one from disk; see state.ConfirmAbsence.
+// It may be called from any goroutine.
+func (s *Server) Resumed() bool { return s.contact.resumed.Load() }
+
 // openGate decides whether the View's age is known, which every read requires.
 func (s *Server) openGate(now time.Duration) {
 	c := &s.contact
@@ -123,7 +128,9 @@ func (s *Server) openGate(now time.Duration) {
 		c.at.Store(never)
 	case c.at.Load() != never:
 		c.onDisk = 0
+		c.resumed.CompareAndSwap(true, c.at.Load() == int64(c.diskAt))
 	case c.onDisk > 0 && c.resumeAt == 0 && s.raft.Leader() == "" && s.machine.View.Index >= uint64(c.onDisk):
+		c.resumed.Store(true)
 		c.at.Store(int64(c.diskAt))
 		s.trace(now, "start: has no leader, and serves stale reads from its disk, up to index %d", c.onDisk)
 	}

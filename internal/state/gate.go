@@ -2,6 +2,7 @@ package state
 
 import (
 	"context"
+	"fmt"
 	"time"
 )
 
@@ -25,6 +26,19 @@ func Gate(ctx context.Context, r Replica, mode ReadMode, maxStale time.Duration)
 		return Stale, nil
 	}
 	return Default, r.Barrier(ctx, Default)
+}
+
+// errNotCaughtUp is the error of ConfirmAbsence.
+var errNotCaughtUp = fmt.Errorf("%w: this server has not caught up since its start, and its disk has no such data", ErrNoLeader)
+
+// ConfirmAbsence returns an error if a read that has found nothing must not say so.
+// A replica that serves from its disk after a restart can vouch for what it has, but
+// the data may have been written while it was down.
+func ConfirmAbsence(r Replica) error {
+	if disk, ok := r.(interface{ Resumed() bool }); ok && disk.Resumed() {
+		return errNotCaughtUp
+	}
+	return nil
 }
 
 type maxStaleKey struct{}

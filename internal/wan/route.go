@@ -3,6 +3,7 @@ package wan
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"praetor/internal/driver/forward"
@@ -40,11 +41,23 @@ func (d *Directory) undecided(c *datacenter, name string) error {
 	const format = "Remote DC has no server currently reachable: datacenter %q: %w"
 	switch {
 	case len(d.Candidates(name)) > 1 && listed && c.unbound, !listed && c != nil && c.Cluster != 0 && d.Claimed(name):
-		return fmt.Errorf(format, name, &RebuiltError{name})
+		return fmt.Errorf(format, name, d.Unaccepted(name))
 	case listed || d.Joining:
 		return fmt.Errorf(format, name, ErrWait)
 	}
 	return nil
+}
+
+// ErrMissedRecovery says that a datacenter's running servers have an outdated history.
+var ErrMissedRecovery = errors.New("its running servers have missed a recovery; start the recovered servers or, if those are lost too, run 'praetor operator raft recover' there again")
+
+// Unaccepted explains why servers that use a datacenter's name get no requests.
+func (d *Directory) Unaccepted(name string) error {
+	c := d.named(name)
+	if c.Epoch > 0 && !slices.ContainsFunc(d.sightings, func(s sighting) bool { return c.hasName(s.Datacenter) && s.Cluster != c.Cluster }) {
+		return ErrMissedRecovery
+	}
+	return &RebuiltError{name}
 }
 
 // A RebuiltError says that a cluster waits to be accepted under a datacenter's name.

@@ -163,11 +163,11 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 	if failed.Failure == forward.Unknown && !reads(req) {
 		tried = append(tried, "the change may have been made there")
 	}
-	rebuilt := errors.Is(failed, errOtherCluster)
-	d.View(func(dir *wan.Directory) { rebuilt = rebuilt || dir.Claimed(datacenter) })
-	if rebuilt {
-		tried = append(tried, (&wan.RebuiltError{Datacenter: datacenter}).Error())
-	}
+	d.View(func(dir *wan.Directory) {
+		if errors.Is(failed, errOtherCluster) || dir.Claimed(datacenter) {
+			tried = append(tried, dir.Unaccepted(datacenter).Error())
+		}
+	})
 	// Clients recognize this error by its first words.
 	return nil, fmt.Errorf("Remote DC has no server currently reachable: datacenter %q, tried %s", datacenter, strings.Join(tried, "; "))
 }

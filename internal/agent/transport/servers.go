@@ -15,7 +15,6 @@ import (
 	"praetor/internal/driver/forward"
 	"praetor/internal/roster"
 	"praetor/internal/state"
-	"praetor/raft"
 	"praetor/swim"
 	"praetor/swim/coordinate"
 )
@@ -54,6 +53,9 @@ type Servers struct {
 	file    string             // keeps the agent's cluster; "" means no file
 	changed chan []swim.Member // the newest members, until Run takes them
 
+	// Recovered, if set before Run, is called when the agent's cluster has a new epoch.
+	Recovered func(roster.Identity)
+
 	sent, failed atomic.Uint64 // requests
 
 	// Guarded by sender.mu.
@@ -82,10 +84,10 @@ func (r *Servers) Await(ctx context.Context) {
 }
 
 // Servers returns the live servers, and the cluster that they must belong to.
-func (r *Servers) Servers() (home raft.ClusterID, addrs []netip.AddrPort) {
+func (r *Servers) Servers() (home roster.Identity, addrs []netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.list.Home.Cluster, r.list.Addrs()
+	return r.list.Home.Identity, r.list.Addrs()
 }
 
 // RoundTrip implements http.RoundTripper. It sends the request to a server, and to
@@ -175,6 +177,9 @@ func (r *Servers) update(ms []swim.Member, id string) {
 	}
 	if old.Cluster == next.Home.Cluster && old.Epoch < next.Home.Epoch {
 		r.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.Home.Epoch.String())
+	}
+	if old.Epoch != next.Home.Epoch && r.Recovered != nil {
+		r.Recovered(next.Home.Identity)
 	}
 	if text := next.Strangers(); text != "" && text != said {
 		r.log.Warn("agent: " + text)
