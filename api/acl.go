@@ -16,37 +16,37 @@ import (
 func (a *API) aclRoutes() []route {
 	// row is the route of one kind of row. A PUT without an ID creates one.
 	row := func(path, parameters string, get, put, remove handler) route {
-		return route{path: path, methods: []method{{"GET", parameters, aclRead, get}, {"PUT", "", aclWrite, put}, {"DELETE", "", aclWrite, remove}}}
+		return route{path: path, to: anyone, methods: []method{{"GET", parameters, aclRead, get}, {"PUT", "", aclWrite, put}, {"DELETE", "", aclWrite, remove}}}
 	}
 	return []route{
-		{path: "/v1/acl/bootstrap", methods: []method{{"PUT", "", nothing, a.inPrimary(a.aclBootstrap)}}},
-		{path: "/v1/acl/replication", methods: []method{{"GET", "", nothing, a.aclReplication}}},
-		{path: "/v1/acl/explain", local: true, travels: true, methods: []method{{"GET", "resource access name as", explainNeed, a.aclExplain}}},
-		{path: "/v1/internal/acl/authorize", methods: []method{{"POST", "", anyToken, a.aclAuthorize}}},
-		{path: "/v1/agent/token/", local: true, methods: []method{{"PUT", "", agentWrite, a.agentToken}}},
+		{path: "/v1/acl/bootstrap", to: anyone, methods: []method{{"PUT", "", nothing, a.inPrimary(a.aclBootstrap)}}},
+		{path: "/v1/acl/replication", to: anyone, methods: []method{{"GET", "", nothing, a.aclReplication}}},
+		{path: "/v1/acl/explain", to: anyone, local: true, travels: true, methods: []method{{"GET", "resource access name as", explainNeed, a.aclExplain}}},
+		{path: "/v1/internal/acl/authorize", to: anyone, methods: []method{{"POST", "", anyToken, a.aclAuthorize}}},
+		{path: "/v1/agent/token/", to: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentToken}}},
 
-		{path: "/v1/acl/tokens", methods: []method{{"GET", "policy role authmethod servicename", aclRead, a.tokenList}}},
-		{path: "/v1/acl/token/self", methods: []method{{"GET", "expanded", anyToken, a.tokenSelf}}},
+		{path: "/v1/acl/tokens", to: anyone, methods: []method{{"GET", "policy role authmethod servicename", aclRead, a.tokenList}}},
+		{path: "/v1/acl/token/self", to: anyone, methods: []method{{"GET", "expanded", anyToken, a.tokenSelf}}},
 		row("/v1/acl/token/", "expanded", a.tokenGet, a.tokenPut, a.tokenDelete),
 
-		{path: "/v1/acl/policies", methods: []method{{"GET", "", aclRead, a.inCopy(a.policyList)}}},
-		{path: "/v1/acl/policy/name/", methods: []method{{"GET", "", aclRead, a.inCopy(readRow(a, acl.Named, asItIs[*acl.Policy]))}}},
+		{path: "/v1/acl/policies", to: anyone, methods: []method{{"GET", "", aclRead, a.inCopy(a.policyList)}}},
+		{path: "/v1/acl/policy/name/", to: anyone, methods: []method{{"GET", "", aclRead, a.inCopy(readRow(a, acl.Named, asItIs[*acl.Policy]))}}},
 		row("/v1/acl/policy/", "", a.inCopy(readRow(a, acl.Get, asItIs[*acl.Policy])), a.inPrimary(a.policyPut), a.inPrimary(deleteRow[*acl.Policy](a))),
 
-		{path: "/v1/acl/roles", methods: []method{{"GET", "policy", aclRead, a.inCopy(a.roleList)}}},
-		{path: "/v1/acl/role/name/", methods: []method{{"GET", "", aclRead, a.inCopy(readRow(a, acl.Named, roleShape))}}},
+		{path: "/v1/acl/roles", to: anyone, methods: []method{{"GET", "policy", aclRead, a.inCopy(a.roleList)}}},
+		{path: "/v1/acl/role/name/", to: anyone, methods: []method{{"GET", "", aclRead, a.inCopy(readRow(a, acl.Named, roleShape))}}},
 		row("/v1/acl/role/", "", a.inCopy(readRow(a, acl.Get, roleShape)), a.inPrimary(a.rolePut), a.inPrimary(deleteRow[*acl.Role](a))),
 
-		{path: "/v1/acl/templated-policies", methods: []method{{"GET", "", aclRead, templateList}}},
-		{path: "/v1/acl/templated-policy/name/", methods: []method{{"GET", "", aclRead, templateGet}}},
-		{path: "/v1/acl/templated-policy/preview/", methods: []method{{"POST", "", aclRead, templatePreview}}},
+		{path: "/v1/acl/templated-policies", to: anyone, methods: []method{{"GET", "", aclRead, templateList}}},
+		{path: "/v1/acl/templated-policy/name/", to: anyone, methods: []method{{"GET", "", aclRead, templateGet}}},
+		{path: "/v1/acl/templated-policy/preview/", to: anyone, methods: []method{{"POST", "", aclRead, templatePreview}}},
 
-		{path: "/v1/acl/auth-methods", methods: []method{{"GET", "", aclRead, a.methodList}}},
+		{path: "/v1/acl/auth-methods", to: anyone, methods: []method{{"GET", "", aclRead, a.methodList}}},
 		row("/v1/acl/auth-method/", "", readRow(a, acl.Get, methodShape), a.methodPut, deleteRow[*acl.AuthMethod](a)),
-		{path: "/v1/acl/binding-rules", methods: []method{{"GET", "authmethod", aclRead, a.bindingList}}},
+		{path: "/v1/acl/binding-rules", to: anyone, methods: []method{{"GET", "authmethod", aclRead, a.bindingList}}},
 		row("/v1/acl/binding-rule/", "", readRow(a, acl.Get, asItIs[*acl.BindingRule]), a.bindingPut, deleteRow[*acl.BindingRule](a)),
-		{path: "/v1/acl/login", methods: []method{{"POST", "", nothing, a.aclLogin}}},
-		{path: "/v1/acl/logout", methods: []method{{"POST", "", &need{text: "a token that a login has made"}, a.aclLogout}}},
+		{path: "/v1/acl/login", to: anyone, methods: []method{{"POST", "", nothing, a.aclLogin}}},
+		{path: "/v1/acl/logout", to: anyone, methods: []method{{"POST", "", &need{text: "a token that a login has made"}, a.aclLogout}}},
 	}
 }
 

@@ -75,17 +75,17 @@ type SelfConfig struct {
 // answers them itself.
 func (a *API) agentRoutes() []route {
 	return []route{
-		{path: "/v1/agent/self", local: true, methods: []method{{"GET", "", agentRead, a.agentSelf}}},
-		{path: "/v1/agent/version", local: true, methods: []method{{"GET", "", nothing, a.agentVersion}}},
-		{path: "/v1/agent/metrics", local: true, methods: []method{{"GET", "format", agentRead, a.agentMetrics}}},
-		{path: "/v1/agent/metrics/stream", local: true, methods: []method{{"GET", "", agentRead, a.agentMetricsStream}}},
-		{path: "/v1/agent/members", local: true, methods: []method{{"GET", "filter segment wan", nodeRows, a.agentMembers}}},
-		{path: "/v1/agent/join/", local: true, methods: []method{{"PUT", "wan", agentWrite, a.agentJoin}}},
-		{path: "/v1/agent/leave", local: true, methods: []method{{"PUT", "", agentWrite, a.agentLeave}}},
-		{path: "/v1/agent/leave-wan", local: true, methods: []method{{"PUT", "", operatorWrite, a.agentLeaveWAN}}},
-		{path: "/v1/agent/force-leave/", local: true, deletes: true, methods: []method{{"PUT", "prune wan", operatorWrite, a.agentForceLeave}}},
-		{path: "/v1/agent/reload", local: true, methods: []method{{"PUT", "", agentWrite, a.agentReload}}},
-		{path: "/v1/agent/maintenance", local: true, methods: []method{{"PUT", "enable reason", ownNodeWrite, a.agentMaintenance}}},
+		{path: "/v1/agent/self", to: users, local: true, methods: []method{{"GET", "", agentRead, a.agentSelf}}},
+		{path: "/v1/agent/version", to: users, local: true, methods: []method{{"GET", "", nothing, a.agentVersion}}},
+		{path: "/v1/agent/metrics", to: users, local: true, methods: []method{{"GET", "format", agentRead, a.agentMetrics}}},
+		{path: "/v1/agent/metrics/stream", to: users, local: true, methods: []method{{"GET", "", agentRead, a.agentMetricsStream}}},
+		{path: "/v1/agent/members", to: users, local: true, methods: []method{{"GET", "filter segment wan", nodeRows, a.agentMembers}}},
+		{path: "/v1/agent/join/", to: users, local: true, methods: []method{{"PUT", "wan", agentWrite, a.agentJoin}}},
+		{path: "/v1/agent/leave", to: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentLeave}}},
+		{path: "/v1/agent/leave-wan", to: users, local: true, methods: []method{{"PUT", "", operatorWrite, a.agentLeaveWAN}}},
+		{path: "/v1/agent/force-leave/", to: users, local: true, deletes: true, methods: []method{{"PUT", "prune wan", operatorWrite, a.agentForceLeave}}},
+		{path: "/v1/agent/reload", to: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentReload}}},
+		{path: "/v1/agent/maintenance", to: users, local: true, methods: []method{{"PUT", "enable reason", ownNodeWrite, a.agentMaintenance}}},
 	}
 }
 
@@ -197,8 +197,8 @@ func defaultReason(service string) string {
 // its machine.
 func (a *API) agentLogRoutes() []route {
 	return []route{
-		{path: "/v1/agent/host", local: true, methods: []method{{"GET", "", operatorRead, a.agentHost}}},
-		{path: "/v1/agent/monitor", local: true, methods: []method{{"GET", "loglevel logjson", agentRead, a.agentMonitor}}},
+		{path: "/v1/agent/host", to: users, local: true, methods: []method{{"GET", "", operatorRead, a.agentHost}}},
+		{path: "/v1/agent/monitor", to: users, local: true, methods: []method{{"GET", "loglevel logjson", agentRead, a.agentMonitor}}},
 	}
 }
 

@@ -17,12 +17,12 @@ import (
 // this agent.
 func (a *API) agentServiceRoutes() []route {
 	return []route{
-		{path: "/v1/agent/services", local: true, methods: []method{{"GET", "filter", serviceRows, a.agentServices}}},
-		{path: "/v1/agent/service/", local: true, methods: []method{{"GET", "hash", ownServiceRead, a.agentService}}},
-		{path: "/v1/agent/service/register", local: true,
+		{path: "/v1/agent/services", to: users, local: true, methods: []method{{"GET", "filter", serviceRows, a.agentServices}}},
+		{path: "/v1/agent/service/", to: users, local: true, methods: []method{{"GET", "hash", ownServiceRead, a.agentService}}},
+		{path: "/v1/agent/service/register", to: users, local: true,
 			methods: []method{{"PUT", "replace-existing-checks", newServiceWrite, a.agentServiceRegister}}},
-		{path: "/v1/agent/service/deregister/", local: true, deletes: true, methods: []method{{"PUT", "", ownServiceWrite, a.agentServiceDeregister}}},
-		{path: "/v1/agent/service/maintenance/", local: true,
+		{path: "/v1/agent/service/deregister/", to: users, local: true, deletes: true, methods: []method{{"PUT", "", ownServiceWrite, a.agentServiceDeregister}}},
+		{path: "/v1/agent/service/maintenance/", to: users, local: true,
 			methods: []method{{"PUT", "enable reason", ownServiceWrite, a.agentServiceMaintenance}}},
 	}
 }
@@ -115,13 +115,13 @@ func (a *API) agentServiceMaintenance(c *call) (any, error) {
 // agent.
 func (a *API) agentCheckRoutes() []route {
 	return []route{
-		{path: "/v1/agent/checks", local: true, methods: []method{{"GET", "filter", ownCheckRows, a.agentChecks}}},
-		{path: "/v1/agent/check/register", local: true, methods: []method{{"PUT", "", newCheckWrite, a.agentCheckRegister}}},
-		{path: "/v1/agent/check/deregister/", local: true, deletes: true, methods: []method{{"PUT", "", ownCheckWrite, a.agentCheckDeregister}}},
-		{path: "/v1/agent/check/pass/", local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Passing)}}},
-		{path: "/v1/agent/check/warn/", local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Warning)}}},
-		{path: "/v1/agent/check/fail/", local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Critical)}}},
-		{path: "/v1/agent/check/update/", local: true, methods: []method{{"PUT", "", ownCheckWrite, a.agentCheckUpdate}}},
+		{path: "/v1/agent/checks", to: users, local: true, methods: []method{{"GET", "filter", ownCheckRows, a.agentChecks}}},
+		{path: "/v1/agent/check/register", to: users, local: true, methods: []method{{"PUT", "", newCheckWrite, a.agentCheckRegister}}},
+		{path: "/v1/agent/check/deregister/", to: users, local: true, deletes: true, methods: []method{{"PUT", "", ownCheckWrite, a.agentCheckDeregister}}},
+		{path: "/v1/agent/check/pass/", to: users, local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Passing)}}},
+		{path: "/v1/agent/check/warn/", to: users, local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Warning)}}},
+		{path: "/v1/agent/check/fail/", to: users, local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Critical)}}},
+		{path: "/v1/agent/check/update/", to: users, local: true, methods: []method{{"PUT", "", ownCheckWrite, a.agentCheckUpdate}}},
 	}
 }
 
@@ -232,8 +232,8 @@ type ServiceHealth struct {
 // service of this agent is healthy.
 func (a *API) agentHealthRoutes() []route {
 	return []route{
-		{path: "/v1/agent/health/service/id/", local: true, methods: []method{{"GET", "format", ownServiceRead, a.agentHealthByID}}},
-		{path: "/v1/agent/health/service/name/", local: true, methods: []method{{"GET", "format", serviceRead, a.agentHealthByName}}},
+		{path: "/v1/agent/health/service/id/", to: users, local: true, methods: []method{{"GET", "format", ownServiceRead, a.agentHealthByID}}},
+		{path: "/v1/agent/health/service/name/", to: users, local: true, methods: []method{{"GET", "format", serviceRead, a.agentHealthByName}}},
 	}
 }
 

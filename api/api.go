@@ -123,13 +123,13 @@ func New(cfg Config) *API {
 	return a
 }
 
-// ServeHTTP answers one request.
-func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// serveTo serves one request of a caller.
+func (a *API) serveTo(caller audience, w http.ResponseWriter, r *http.Request) {
 	begun := a.cfg.Now()
 	bodyDeadline(w, r)
 	r = a.router.tidied(r)
 	route, rest := a.router.find(r.URL.Path)
-	if route == nil {
+	if route == nil || route.to&caller == 0 {
 		if a.cfg.Access == nil && isACL(r.URL.Path+"/") {
 			refuse(w, r, errNoACL)
 			return

@@ -86,12 +86,12 @@ type AutopilotState struct {
 
 func (a *API) autopilotRoutes() []route {
 	return []route{
-		{path: "/v1/operator/autopilot/configuration", methods: []method{
+		{path: "/v1/operator/autopilot/configuration", to: anyone, methods: []method{
 			{"GET", "", operatorRead, a.autopilotGet},
 			{"PUT", "cas", operatorWrite, a.autopilotSet},
 		}},
-		{path: "/v1/operator/autopilot/health", methods: []method{{"GET", "", operatorRead, a.autopilotHealth}}},
-		{path: "/v1/operator/autopilot/state", methods: []method{{"GET", "", operatorRead, a.autopilotState}}},
+		{path: "/v1/operator/autopilot/health", to: anyone, methods: []method{{"GET", "", operatorRead, a.autopilotHealth}}},
+		{path: "/v1/operator/autopilot/state", to: anyone, methods: []method{{"GET", "", operatorRead, a.autopilotState}}},
 	}
 }
 

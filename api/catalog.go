@@ -14,14 +14,14 @@ import (
 // matter to them.
 func (a *API) catalogRoutes() []route {
 	return []route{
-		{path: "/v1/catalog/register", methods: []method{{"PUT", "", registerWrite, a.catalogRegister}}},
-		{path: "/v1/catalog/deregister", deletes: true, methods: []method{{"PUT", "", deregisterWrite, a.catalogDeregister}}},
-		{path: "/v1/catalog/datacenters", global: true, methods: []method{{"GET", "", nothing, a.catalogDatacenters}}},
-		{path: "/v1/catalog/nodes", methods: []method{{"GET", "filter near node-meta", nodeRows, a.catalogNodes}}},
-		{path: "/v1/catalog/services", methods: []method{{"GET", "filter node-meta", serviceRows, a.catalogServices}}},
-		{path: "/v1/catalog/service/", methods: []method{{"GET", "filter merge-central-config near node-meta tag", instanceRows, a.catalogService}}},
-		{path: "/v1/catalog/node/", methods: []method{{"GET", "filter", instanceRows, a.catalogNode}}},
-		{path: "/v1/catalog/node-services/", methods: []method{{"GET", "filter merge-central-config", instanceRows, a.catalogNodeServices}}},
+		{path: "/v1/catalog/register", to: anyone, methods: []method{{"PUT", "", registerWrite, a.catalogRegister}}},
+		{path: "/v1/catalog/deregister", to: anyone, deletes: true, methods: []method{{"PUT", "", deregisterWrite, a.catalogDeregister}}},
+		{path: "/v1/catalog/datacenters", to: users | agents, global: true, methods: []method{{"GET", "", nothing, a.catalogDatacenters}}},
+		{path: "/v1/catalog/nodes", to: anyone, methods: []method{{"GET", "filter near node-meta", nodeRows, a.catalogNodes}}},
+		{path: "/v1/catalog/services", to: anyone, methods: []method{{"GET", "filter node-meta", serviceRows, a.catalogServices}}},
+		{path: "/v1/catalog/service/", to: anyone, methods: []method{{"GET", "filter merge-central-config near node-meta tag", instanceRows, a.catalogService}}},
+		{path: "/v1/catalog/node/", to: anyone, methods: []method{{"GET", "filter", instanceRows, a.catalogNode}}},
+		{path: "/v1/catalog/node-services/", to: anyone, methods: []method{{"GET", "filter merge-central-config", instanceRows, a.catalogNodeServices}}},
 	}
 }
 

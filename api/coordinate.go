@@ -25,10 +25,10 @@ type DatacenterCoordinates struct {
 // coordinateRoutes are the routes of network coordinates.
 func (a *API) coordinateRoutes() []route {
 	return []route{
-		{path: "/v1/coordinate/datacenters", global: true, methods: []method{{"GET", "", nothing, a.coordinateDatacenters}}},
-		{path: "/v1/coordinate/nodes", methods: []method{{"GET", "segment", nodeRows, a.coordinateNodes}}},
-		{path: "/v1/coordinate/node/", methods: []method{{"GET", "segment", nodeRead, a.coordinateNode}}},
-		{path: "/v1/coordinate/update", methods: []method{{"PUT", "", nodeWrite, a.coordinateUpdate}}},
+		{path: "/v1/coordinate/datacenters", to: users | agents, global: true, methods: []method{{"GET", "", nothing, a.coordinateDatacenters}}},
+		{path: "/v1/coordinate/nodes", to: anyone, methods: []method{{"GET", "segment", nodeRows, a.coordinateNodes}}},
+		{path: "/v1/coordinate/node/", to: anyone, methods: []method{{"GET", "segment", nodeRead, a.coordinateNode}}},
+		{path: "/v1/coordinate/update", to: anyone, methods: []method{{"PUT", "", nodeWrite, a.coordinateUpdate}}},
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net/http"
 	"strings"
+
+	"praetor/internal/state"
 )
 
 // Datacenters is what a server knows about the other datacenters.
@@ -58,6 +60,11 @@ func (a *API) travel(c *call, datacenter string) error {
 		var err error
 		if h, err = a.cfg.Datacenters.Forward(datacenter); err != nil {
 			return err
+		}
+		if a.cfg.Access != nil { // only a known state tells whether the token is local
+			if err := a.cfg.Store.Barrier(c.r.Context(), state.Stale); err != nil {
+				return err
+			}
 		}
 		c.r = a.withoutLocalToken(c.r).Clone(c.r.Context())
 		c.r.Header.Del(headerAgent) // that agent has no node there

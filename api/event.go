@@ -39,8 +39,8 @@ type Events interface {
 // eventRoutes are the routes of user events. Every agent answers them itself.
 func (a *API) eventRoutes() []route {
 	return []route{
-		{path: "/v1/event/fire/", local: true, travels: true, methods: []method{{"PUT", "node service tag", eventWrite, a.eventFire}}},
-		{path: "/v1/event/list", local: true, methods: []method{{"GET", "name node service tag", eventRows, a.eventList}}},
+		{path: "/v1/event/fire/", to: anyone, local: true, travels: true, methods: []method{{"PUT", "node service tag", eventWrite, a.eventFire}}},
+		{path: "/v1/event/list", to: users, local: true, methods: []method{{"GET", "name node service tag", eventRows, a.eventList}}},
 	}
 }
 

@@ -13,10 +13,10 @@ import (
 // their checks.
 func (a *API) healthRoutes() []route {
 	return []route{
-		{path: "/v1/health/node/", methods: []method{{"GET", "filter", instanceRows, a.healthNode}}},
-		{path: "/v1/health/checks/", methods: []method{{"GET", "filter near node-meta", instanceRows, a.healthChecks}}},
-		{path: "/v1/health/service/", methods: []method{{"GET", "filter merge-central-config near node-meta passing tag", instanceRows, a.healthService}}},
-		{path: "/v1/health/state/", methods: []method{{"GET", "filter near node-meta", instanceRows, a.healthState}}},
+		{path: "/v1/health/node/", to: anyone, methods: []method{{"GET", "filter", instanceRows, a.healthNode}}},
+		{path: "/v1/health/checks/", to: anyone, methods: []method{{"GET", "filter near node-meta", instanceRows, a.healthChecks}}},
+		{path: "/v1/health/service/", to: anyone, methods: []method{{"GET", "filter merge-central-config near node-meta passing tag", instanceRows, a.healthService}}},
+		{path: "/v1/health/state/", to: anyone, methods: []method{{"GET", "filter near node-meta", instanceRows, a.healthState}}},
 	}
 }
 

@@ -36,7 +36,7 @@ const maxRelayFactor = 5
 // A server answers them, because it is in both gossip pools of its datacenter
 // and reaches the other datacenters.
 func (a *API) keyringRoutes() []route {
-	return []route{{path: keyringPath, leaderless: true, methods: []method{
+	return []route{{path: keyringPath, to: anyone, leaderless: true, methods: []method{
 		{"GET", "relay-factor local-only", keyringRead, a.keyringList},
 		{"POST", "relay-factor", keyringWrite, a.keyringChange(keyring.Install)},
 		{"PUT", "relay-factor", keyringWrite, a.keyringChange(keyring.Use)},

@@ -18,7 +18,7 @@ const kvPath = "/v1/kv/"
 // kvRoutes are the routes of the key/value store. The path after the prefix is
 // the key. It may be any text, with slashes and dots.
 func (a *API) kvRoutes() []route {
-	return []route{{path: kvPath, methods: []method{
+	return []route{{path: kvPath, to: anyone, methods: []method{
 		{"GET", "changes keys raw recurse separator", keyRead, a.kvGet},
 		{"PUT", "acquire cas flags release", keyWrite, a.kvPut},
 		{"DELETE", "recurse cas", keyDelete, a.kvDelete},

@@ -39,9 +39,9 @@ const raftProtocol = "3"
 // operatorRoutes are the routes with which an operator manages Raft.
 func (a *API) operatorRoutes() []route {
 	return []route{
-		{path: "/v1/operator/raft/configuration", methods: []method{{"GET", "", operatorRead, a.raftConfiguration}}},
-		{path: "/v1/operator/raft/peer", methods: []method{{"DELETE", "id address", operatorWrite, a.raftRemovePeer}}},
-		{path: "/v1/operator/raft/transfer-leader", methods: []method{
+		{path: "/v1/operator/raft/configuration", to: anyone, methods: []method{{"GET", "", operatorRead, a.raftConfiguration}}},
+		{path: "/v1/operator/raft/peer", to: anyone, methods: []method{{"DELETE", "id address", operatorWrite, a.raftRemovePeer}}},
+		{path: "/v1/operator/raft/transfer-leader", to: anyone, methods: []method{
 			{"PUT", "id", operatorWrite, a.raftTransfer},
 			{"POST", "id", operatorWrite, a.raftTransfer},
 		}},
@@ -113,10 +113,10 @@ var meshKinds = []string{"api-gateway", "connect-proxy", "ingress-gateway", "mes
 
 func (a *API) usageRoutes() []route {
 	return []route{
-		{path: "/v1/operator/usage", methods: []method{{"GET", "global", operatorRead, a.operatorUsage}}},
-		{path: "/v1/operator/wan", leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorWAN}}},
-		{path: "/v1/operator/datacenters", leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorDatacenters}}},
-		{path: "/v1/operator/datacenter/accept/", leaderless: true, methods: []method{{"PUT", "cluster", operatorOrRecovery, a.acceptDatacenter}}},
+		{path: "/v1/operator/usage", to: anyone, methods: []method{{"GET", "global", operatorRead, a.operatorUsage}}},
+		{path: "/v1/operator/wan", to: anyone, leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorWAN}}},
+		{path: "/v1/operator/datacenters", to: anyone, leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorDatacenters}}},
+		{path: "/v1/operator/datacenter/accept/", to: anyone, leaderless: true, methods: []method{{"PUT", "cluster", operatorOrRecovery, a.acceptDatacenter}}},
 	}
 }
 
@@ -174,8 +174,8 @@ func usageShape(u catalog.Usage) ServiceUsage {
 // statusRoutes are the routes about the servers. They need no leader.
 func (a *API) statusRoutes() []route {
 	return []route{
-		{path: "/v1/status/leader", methods: []method{{"GET", "", nothing, a.statusLeader}}},
-		{path: "/v1/status/peers", methods: []method{{"GET", "", nothing, a.statusPeers}}},
+		{path: "/v1/status/leader", to: anyone, methods: []method{{"GET", "", nothing, a.statusLeader}}},
+		{path: "/v1/status/peers", to: anyone, methods: []method{{"GET", "", nothing, a.statusPeers}}},
 	}
 }
 

@@ -49,9 +49,9 @@ type GossipMember struct {
 // Consul's page has them too.
 func (a *API) overviewRoutes() []route {
 	return []route{
-		{path: "/v1/internal/ui/services", methods: []method{{"GET", "filter", instanceRows, a.serviceOverview}}},
-		{path: "/v1/internal/ui/nodes", methods: []method{{"GET", "filter", instanceRows, a.nodeOverview}}},
-		{path: "/v1/internal/ui/gossip", local: true, travels: true, methods: []method{{"GET", "", nodeRows, a.gossipOverview}}},
+		{path: "/v1/internal/ui/services", to: anyone, methods: []method{{"GET", "filter", instanceRows, a.serviceOverview}}},
+		{path: "/v1/internal/ui/nodes", to: anyone, methods: []method{{"GET", "filter", instanceRows, a.nodeOverview}}},
+		{path: "/v1/internal/ui/gossip", to: anyone, local: true, travels: true, methods: []method{{"GET", "", nodeRows, a.gossipOverview}}},
 	}
 }
 

@@ -22,8 +22,8 @@ const queryPath = "/v1/query/"
 // or an ID or name followed by /execute or /explain.
 func (a *API) queryRoutes() []route {
 	return []route{
-		{path: "/v1/query", methods: []method{{"GET", "", queryRows, a.queryList}, {"POST", "", newQueryWrite, a.queryCreate}}},
-		{path: queryPath, methods: []method{
+		{path: "/v1/query", to: anyone, methods: []method{{"GET", "", queryRows, a.queryList}, {"POST", "", newQueryWrite, a.queryCreate}}},
+		{path: queryPath, to: anyone, methods: []method{
 			{"GET", "near limit", queryRead, a.queryGet}, {"PUT", "", oldQueryWrite, a.queryUpdate}, {"DELETE", "", oldQueryWrite, a.queryDelete},
 		}},
 	}

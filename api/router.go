@@ -20,12 +20,13 @@ type method struct {
 
 // route describes a path.
 type route struct {
-	path       string // "/v1/status/leader", or a prefix that ends in "/"
-	local      bool   // every agent answers it; other routes need the Store
-	global     bool   // the answer is about all datacenters: ?dc= has no effect
-	travels    bool   // with another ?dc=, an agent there answers, although it is local
-	deletes    bool   // its PUT deletes what the request names, as every DELETE does
-	leaderless bool   // it is answered without a leader, even without ?stale
+	path       string   // "/v1/status/leader", or a prefix that ends in "/"
+	to         audience // who is served
+	local      bool     // every agent answers it; other routes need the Store
+	global     bool     // the answer is about all datacenters: ?dc= has no effect
+	travels    bool     // with another ?dc=, an agent there answers, although it is local
+	deletes    bool     // its PUT deletes what the request names, as every DELETE does
+	leaderless bool     // it is answered without a leader, even without ?stale
 	methods    []method
 	tallies    *tallies // count the requests for this route
 }

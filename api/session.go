@@ -25,12 +25,12 @@ func (a *API) sessionRoutes() []route {
 	read := func(do handler) []method { return []method{{"GET", "", sessionRows, do}} }
 	write := func(n *need, do handler) []method { return []method{{"PUT", "", n, do}} }
 	return []route{
-		{path: sessionCreatePath, methods: write(newSessionWrite, a.sessionCreate)},
-		{path: "/v1/session/destroy/", deletes: true, methods: write(sessionWrite, a.sessionDestroy)},
-		{path: "/v1/session/renew/", methods: write(sessionWrite, a.sessionRenew)},
-		{path: "/v1/session/info/", methods: read(a.sessionInfo)},
-		{path: "/v1/session/node/", methods: read(a.sessionNode)},
-		{path: "/v1/session/list", methods: read(a.sessionList)},
+		{path: sessionCreatePath, to: anyone, methods: write(newSessionWrite, a.sessionCreate)},
+		{path: "/v1/session/destroy/", to: anyone, deletes: true, methods: write(sessionWrite, a.sessionDestroy)},
+		{path: "/v1/session/renew/", to: anyone, methods: write(sessionWrite, a.sessionRenew)},
+		{path: "/v1/session/info/", to: anyone, methods: read(a.sessionInfo)},
+		{path: "/v1/session/node/", to: anyone, methods: read(a.sessionNode)},
+		{path: "/v1/session/list", to: anyone, methods: read(a.sessionList)},
 	}
 }
 

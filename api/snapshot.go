@@ -21,7 +21,7 @@ const snapshotPath = "/v1/snapshot"
 
 // snapshotRoutes is the route that saves and restores the state of the cluster.
 func (a *API) snapshotRoutes() []route {
-	return []route{{path: snapshotPath, deletes: true, methods: []method{
+	return []route{{path: snapshotPath, to: anyone, deletes: true, methods: []method{
 		{"GET", "format", aclWrite, a.snapshotSave},
 		{"PUT", "", aclWrite, a.snapshotRestore},
 	}}}

@@ -17,7 +17,7 @@ const txnPath = "/v1/txn"
 // txnRoutes is the route of transactions: operations that take effect together
 // or not at all (state.Operation).
 func (a *API) txnRoutes() []route {
-	return []route{{path: txnPath, deletes: true, methods: []method{{"PUT", "", eachOperation, a.txn}}}}
+	return []route{{path: txnPath, to: anyone, deletes: true, methods: []method{{"PUT", "", eachOperation, a.txn}}}}
 }
 
 // maxTxn is the default of Config.MaxTxn, in bytes. Consul has the same limit.

@@ -23,6 +23,7 @@ type Config struct {
 	Node, Datacenter string
 	Primary          string // the datacenter that owns policies, roles and global tokens
 	AllowByDefault   bool
+	Deny             func() bool // if not nil, overrides AllowByDefault while it returns true
 	Trust            acl.Trust
 	KeyList          bool // listing keys needs the right list
 	CopyTokens       bool // a secondary datacenter copies the tokens too
@@ -77,9 +78,11 @@ func (g *Guard) clock() time.Duration { return g.Now().Sub(g.started) + 1 }
 // Secondary reports whether another datacenter is the primary one.
 func (g *Guard) Secondary() bool { return !strings.EqualFold(g.Primary, g.Datacenter) }
 
+func (g *Guard) allows() bool { return g.AllowByDefault && (g.Deny == nil || !g.Deny()) }
+
 // DefaultPolicy returns "allow" or "deny".
 func (g *Guard) DefaultPolicy() string {
-	if g.AllowByDefault {
+	if g.allows() {
 		return "allow"
 	}
 	return "deny"
@@ -146,12 +149,12 @@ func (g *Guard) LocalCaller(ctx context.Context, c Credential) (*acl.Caller, err
 
 func (g *Guard) caller(c Credential, id acl.Identity, err error) (*acl.Caller, error) {
 	switch {
-	case errors.Is(err, ErrUnsure) && g.Trust.AllowsUnknown(g.AllowByDefault):
+	case errors.Is(err, ErrUnsure) && g.Trust.AllowsUnknown(g.allows()):
 		return &acl.Caller{AllowByDefault: true, Origin: c.Origin}, nil
 	case err != nil:
 		return nil, acl.WithOrigin(err, c.Origin)
 	}
-	return &acl.Caller{Identity: id, AllowByDefault: g.AllowByDefault, Origin: c.Origin}, nil
+	return &acl.Caller{Identity: id, AllowByDefault: g.allows(), Origin: c.Origin}, nil
 }
 
 // identify returns the identity of a secret in a datacenter, and how old that knowledge is.

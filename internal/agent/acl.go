@@ -1,7 +1,7 @@
 package agent
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -21,23 +21,23 @@ const (
 	fileFirstToken = "management.token" // with -secure, the secret of the first token
 )
 
-// buildAccess creates the agent's tokens and, if access control is on, its guard.
+// buildAccess creates the agent's tokens and, if it may check tokens, its guard.
 // An agent without access control still sends its tokens to the servers.
 func (a *Agent) buildAccess() error {
 	c := a.cfg.ACL
-	if err := a.loadTokens(); err != nil || !c.Enabled {
-		return err
-	}
-	if err := a.checkPorts(); err != nil {
+	if err := cmp.Or(a.loadTokens(), a.readGuarded(), a.checkPorts()); err != nil || !c.Enabled && !a.adoptsACLs() {
 		return err
 	}
 	g := access.Config{
 		Node: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter, Primary: c.Primary,
 		AllowByDefault: c.DefaultPolicy == "allow", Trust: acl.Trust{TTL: c.TTL, Down: acl.DownPolicy(c.DownPolicy)},
 		KeyList: c.KeyList, CopyTokens: c.CopyTokens, Tokens: a.tokens, Dir: a.data.file(), Now: time.Now, Log: a.log,
-		Network: a.opts.Network, Rand: a.opts.Rand,
+		Network: a.opts.Network, Rand: a.opts.Rand, Deny: a.serversDeny,
 	}
 	if a.driver == nil {
+		if a.aclTag() == "deny" {
+			a.remote.RequireACLs()
+		}
 		g.Ask = a.remote.RoundTrip
 		a.access = access.New(g)
 		return nil
@@ -56,25 +56,13 @@ func (a *Agent) buildAccess() error {
 func (a *Agent) checkPorts() error {
 	const open = "without a gossip key, whoever reaches the ports between agents can become a server and read all tokens: give each agent the same -encrypt=$(praetor keygen)"
 	switch {
-	case a.guard.Encrypts():
+	case a.guard.Encrypts() || !a.cfg.ACL.Enabled:
 	case a.cfg.ACL.Secure && !a.cfg.Addresses.Bind.IsLoopback():
 		return errors.New("-secure: " + open)
 	default:
 		a.log.Warn("acl: " + open)
 	}
 	return nil
-}
-
-// reportUnguarded warns once if this server checks no tokens although its cluster has some.
-func (a *Agent) reportUnguarded(ctx context.Context) {
-	for !a.driver.View().ACL.Used() {
-		select {
-		case <-time.After(5 * time.Second):
-		case <-ctx.Done():
-			return
-		}
-	}
-	a.log.Warn("acl: the cluster has tokens, but this server checks none, so everybody may do everything through it: set acl.enabled or -secure")
 }
 
 func (a *Agent) loadTokens() error {
@@ -134,18 +122,17 @@ func (a *Agent) OwnToken() string {
 
 // forUsers is what the HTTP ports do about tokens before h.
 func (a *Agent) forUsers(h http.Handler) http.Handler {
-	if a.access == nil {
-		return a.tokens.ForUsers(h)
-	}
 	return a.tokens.ForUsers(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("X-Consul-Default-Acl-Policy", a.access.DefaultPolicy())
+		if a.checksTokens() {
+			w.Header().Set("X-Consul-Default-Acl-Policy", a.access.DefaultPolicy())
+		}
 		h.ServeHTTP(w, r)
 	}))
 }
 
 // mayProfile returns an error unless a request may see the profiles of Go.
 func (a *Agent) mayProfile(r *http.Request) error {
-	if a.access == nil {
+	if !a.checksTokens() {
 		return nil
 	}
 	who, err := a.access.LocalCaller(r.Context(), access.CredentialOf(r))

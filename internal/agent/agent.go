@@ -69,13 +69,15 @@ type Agent struct {
 
 	events  *telemetry.EventLog
 	cluster transport.Cluster
-	lookups *lookup.Source // in all datacenters
-	api     http.Handler
+	lookups *lookup.Source     // in all datacenters
+	api     http.Handler       // for users
+	routes  *api.API           // behind api
 	fatal   chan error         // receives the error that ends the agent
 	remote  *transport.Servers // nil on a server
 
-	tokens *access.Tokens
-	access *access.Guard // nil without access control
+	tokens  *access.Tokens
+	access  *access.Guard // nil if the agent never checks tokens
+	aclMode aclMode
 
 	reloading slowlock.Mutex // held while the configuration changes
 
@@ -155,7 +157,7 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 		return err
 	}
 	if a.driver != nil {
-		a.cluster = gatedCluster{a.cluster, a.driver} // outermost, because the ACL checks read the state too
+		a.cluster = gatedCluster{a.cluster, unguardedStore{a.driver, a.unguarded}} // outermost, because the ACL checks read the state too
 	}
 	a.lookups = lookup.New(a.lookupConfig(), a.cluster, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }))
 	if err := a.newDNS(len(ls.dns)); err != nil {
@@ -196,9 +198,9 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 		a.serveWAN(ctx)
 		a.goRun(func() { a.followDistances(ctx) })
 	}
-	a.api = a.newAPI(ctx)
+	a.buildAPI(ctx)
 	if a.driver != nil {
-		a.serveServers(ctx, ls.server, a.api)
+		a.serveServers(ctx, ls.server)
 	} else {
 		a.goRun(func() { a.remote.Run(ctx, a.id) })
 	}
@@ -211,20 +213,37 @@ func (a *Agent) goRun(f func()) {
 	go func() { defer a.tasks.Done(); f() }()
 }
 
-func (a *Agent) newAPI(ctx context.Context) http.Handler {
+// buildAPI creates the HTTP API. A client agent that follows its servers' ACL mode
+// needs one with a guard and one without.
+func (a *Agent) buildAPI(ctx context.Context) {
+	a.routes = a.newAPI(ctx, a.access)
+	a.api = a.routes
+	if a.adoptsACLs() {
+		open := a.newAPI(ctx, nil)
+		a.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if a.checksTokens() {
+				a.routes.ServeHTTP(w, r)
+			} else {
+				open.ServeHTTP(w, r)
+			}
+		})
+	}
+}
+
+func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 	c := api.Config{
 		Datacenter: a.cfg.Node.Datacenter, Agent: agentAPI{a, a.services},
 		MaxWaiting: a.cfg.Limits.Blocking, MaxValue: a.cfg.Limits.KVValue, MaxTxn: a.cfg.Limits.TxnBody,
 		SessionTTLMin:     a.cfg.Limits.SessionTTLMin,
 		Rates:             rates(a.cfg.Limits.Rate),
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,
-		Gossip: a.gossip, Access: a.access, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
+		Gossip: a.gossip, Access: guard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
 	}
 	if !a.cfg.Statsd.NoHost {
 		c.MetricsHost, _ = os.Hostname()
 	}
 	if a.driver != nil {
-		c.Store, c.Datacenters, c.Elsewhere = a.driver, a.others, a.elsewhere
+		c.Store, c.Datacenters, c.Elsewhere = unguardedStore{a.driver, a.unguarded}, a.others, a.elsewhere
 		c.AskDatacenter = a.others.Do
 	} else {
 		c.Forward = a.remote.Proxy()

@@ -74,7 +74,7 @@ func (f *federation) keep(ctx context.Context, turn uint64) {
 
 // neighborTags returns the tags that the other servers of the datacenter need.
 func (a *Agent) neighborTags(turn uint64) map[string]string {
-	tags := a.withTLSTag(map[string]string{})
+	tags := a.withTLSTag(map[string]string{tagACL: a.aclTag()})
 	if a.cfg.Ports.SerfWAN <= 0 {
 		return tags
 	}

@@ -203,6 +203,7 @@ func (a *Agent) nameOf(id string) string {
 
 // membersChanged is called on the pool's loop when the members have changed.
 func (a *Agent) membersChanged(ms []swim.Member) {
+	a.noteACLModes(ms)
 	if a.remote != nil {
 		a.remote.SetMembers(ms)
 	}

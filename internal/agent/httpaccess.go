@@ -2,6 +2,7 @@ package agent
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/netip"
 	"regexp"
@@ -15,8 +16,9 @@ import (
 // again that a client agent forwards: it sees the address of the agent, not
 // that of the user.
 type httpAccess struct {
-	cfg  config.HTTP
-	next http.Handler
+	cfg     config.HTTP
+	resolve func(*http.Request) string // see api.API.Resolve
+	next    http.Handler
 }
 
 // ServeHTTP implements http.Handler.
@@ -25,7 +27,7 @@ func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(name, value)
 	}
 	for _, prefix := range f.cfg.Blocked {
-		if blocks(prefix, r.URL.Path) {
+		if blocks(prefix, r.URL.Path) || blocks(prefix, f.resolve(r)) {
 			http.Error(w, "Endpoint is blocked by agent configuration", http.StatusForbidden)
 			return
 		}
@@ -35,13 +37,24 @@ func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			r.Method, r.RemoteAddr), http.StatusForbidden)
 		return
 	}
+	for name := range r.Header {
+		if strings.HasPrefix(name, "X-Praetor-") { // agents trust these headers, so users must not set them
+			r = r.Clone(r.Context())
+			maps.DeleteFunc(r.Header, func(name string, _ []string) bool { return strings.HasPrefix(name, "X-Praetor-") })
+			break
+		}
+	}
 	f.next.ServeHTTP(w, r)
 }
 
-// blocks reports whether a path begins with a blocked prefix. The API takes a
-// path with a slash too many for the one without it.
+// blocks reports whether a path begins with a blocked prefix. Repeated slashes do not
+// matter, and neither does case, except in keys: the catalog ignores it in names.
 func blocks(prefix, path string) bool {
-	return strings.HasPrefix(path, prefix) || strings.HasPrefix(slashes.ReplaceAllString(path, "/"), prefix)
+	prefix, path = slashes.ReplaceAllString(prefix, "/"), slashes.ReplaceAllString(path, "/")
+	if !strings.HasPrefix(path, "/v1/kv/") {
+		prefix, path = strings.ToLower(prefix), strings.ToLower(path)
+	}
+	return strings.HasPrefix(path, prefix)
 }
 
 var slashes = regexp.MustCompile(`//+`)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/api"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/transport"
 	"praetor/internal/entropy"
@@ -19,6 +20,7 @@ import (
 func TestAccessDependsOnWhereARequestComesFrom(t *testing.T) {
 	local := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
 	nobody := []netip.Prefix{netip.MustParsePrefix("255.255.255.255/32")}
+	resolve := api.New(api.Config{}).Resolve
 	for _, test := range []struct {
 		method, path, from string
 		cfg                config.HTTP
@@ -44,11 +46,15 @@ func TestAccessDependsOnWhereARequestComesFrom(t *testing.T) {
 		{"GET", "/v1/kv/%73ecret/a", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/secret/"}}, 403},
 		{"GET", "//v1///kv/secret/a", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/secret/"}}, 403},
 		{"OPTIONS", "/v1/acl/tokens", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/acl"}}, 403},
+		{"GET", "/v1/kv?recurse", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/"}}, 403},
+		{"GET", "//v1//kv?recurse", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/"}}, 403},
+		{"GET", "/v1/health/service//DB", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/health/service/db"}}, 403},
+		{"GET", "/v1/kv/Secret/a", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/secret/"}}, 200},
 		{"GET", "/v1/kv/secrets", "127.0.0.1:1", config.HTTP{Blocked: []string{"/v1/kv/secret/"}}, 200},
 	} {
 		test.cfg.Headers = map[string]string{"Access-Control-Allow-Origin": "*"}
 		reached := false
-		f := httpAccess{test.cfg, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached = true })}
+		f := httpAccess{test.cfg, resolve, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached = true })}
 		r := httptest.NewRequest(test.method, test.path, nil)
 		r.RemoteAddr = test.from
 		w := httptest.NewRecorder()
@@ -74,13 +80,13 @@ func TestOnlyTheFirstAgentChecksAWrite(t *testing.T) {
 	defer a.Stop()
 	r := httptest.NewRequest("PUT", "/v1/catalog/deregister", strings.NewReader(`{"Node":"nobody"}`))
 	w := httptest.NewRecorder()
-	httpAccess{a.cfg.HTTP, a.newAPI(t.Context())}.ServeHTTP(w, r)
+	httpAccess{a.cfg.HTTP, a.routes.Resolve, a.api}.ServeHTTP(w, r)
 	if w.Code != http.StatusForbidden {
 		t.Errorf("at the listener: %d, want 403", w.Code)
 	}
 	w = httptest.NewRecorder()
 	r.Body = http.NoBody
-	transport.Handler(a.newAPI(t.Context()), a.cluster.(gatedCluster).Cluster.(ownServer), "dc1", entropy.Source{}).ServeHTTP(w, r)
+	transport.Handler(a.api, a.cluster, "dc1", entropy.Source{}).ServeHTTP(w, r)
 	if w.Code == http.StatusForbidden {
 		t.Error("a forwarded request was judged by the address of its agent")
 	}
@@ -95,7 +101,7 @@ func TestTheLimitsOfTheConfigurationHold(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	h := a.newAPI(t.Context())
+	h := a.api
 	put := httptest.NewRecorder()
 	h.ServeHTTP(put, httptest.NewRequest("PUT", "/v1/kv/large", bytes.NewReader(make([]byte, kv.MaxValue))))
 	if put.Body.String() != "true" {

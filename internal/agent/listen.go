@@ -163,8 +163,9 @@ func (a *Agent) serveHTTP(ctx context.Context, ls *listeners, h http.Handler) {
 	if a.cfg.Addresses.TranslateWAN {
 		h = api.TranslateAddresses(a.cfg.Node.Datacenter, h)
 	}
+	h = a.unlessUnguarded(a.forUsers(withProfiles(a.cfg.HTTP.Debug, a.mayProfile, h)))
 	for _, l := range ls.http {
-		s := api.NewServer(ctx, ui.New(a.page(), httpAccess{a.cfg.HTTP, a.forUsers(withProfiles(a.cfg.HTTP.Debug, a.mayProfile, h))}))
+		s := api.NewServer(ctx, ui.New(a.page(), httpAccess{a.cfg.HTTP, a.routes.Resolve, h}))
 		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeader
 		s.ErrorLog = a.trust.ErrorLog()
 		a.http = append(a.http, s)

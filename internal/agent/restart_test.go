@@ -163,7 +163,7 @@ func TestReportedStatusSurvivesARestart(t *testing.T) {
 		var got []string
 		for index := "0"; !slices.Equal(got, want); {
 			w := httptest.NewRecorder()
-			h.newAPI(t.Context()).ServeHTTP(w, httptest.NewRequest("GET", "/v1/health/node/"+h.cfg.Node.Name+"?wait=10s&index="+index, nil))
+			h.api.ServeHTTP(w, httptest.NewRequest("GET", "/v1/health/node/"+h.cfg.Node.Name+"?wait=10s&index="+index, nil))
 			if index == w.Header().Get("X-Consul-Index") || w.Code != http.StatusOK {
 				t.Fatalf("%d: the catalog has %q, want %q", w.Code, got, want)
 			}

@@ -38,7 +38,7 @@ func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 			script := fmt.Sprintf(`["touch", %q]`, mark)
 			put := func(path, body string) int {
 				w := httptest.NewRecorder()
-				a.newAPI(t.Context()).ServeHTTP(w, httptest.NewRequest("PUT", path, strings.NewReader(body)))
+				a.api.ServeHTTP(w, httptest.NewRequest("PUT", path, strings.NewReader(body)))
 				return w.Code
 			}
 			for path, body := range map[string]string{

@@ -51,19 +51,21 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 
 // serveServers answers other servers, and agents that forward requests, until
 // ctx ends.
-func (a *Agent) serveServers(ctx context.Context, l net.Listener, users http.Handler) {
-	answers := transport.Handler(users, a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
+func (a *Agent) serveServers(ctx context.Context, l net.Listener) {
+	answers := transport.Handler(http.HandlerFunc(a.routes.ServeForwarded), a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
 	if a.access != nil {
 		answers = a.access.ForAgents(answers)
 		a.goRun(func() { a.access.Run(ctx) })
-	} else {
-		a.goRun(func() { a.reportUnguarded(ctx) })
 	}
+	a.goRun(func() { a.watchACLs(ctx) })
 	a.goRun(func() { a.adoptExternalNodes(ctx) })
 	answers = transport.ReportLeader(func() (string, time.Duration) {
 		st := a.driver.server.Status()
 		return st.Address, a.driver.Now() - st.LeaderSince
 	}, answers)
+	if a.access == nil {
+		answers = transport.Unguarded(a.unguarded, answers)
+	}
 	answers = transport.OnlyOwn(a.driver.server.Status, a.others.OnlyAccepted(answers))
 	port := transport.NewPort(l, limit.SystemFiles().Port(transport.PortConns+transport.PortReserve), answers, a.driver.receive, a.log)
 	port.Secure(a.trust)

@@ -15,7 +15,7 @@ func TestAHashWaitsForTheAgentsOwnService(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	h := a.newAPI(t.Context())
+	h := a.api
 	ask := func(method, path, body string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))

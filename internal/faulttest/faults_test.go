@@ -56,6 +56,7 @@ var mistakes = []fault{
 	{"give peers.json to one server", peersFileOnOne, nil},
 	{"start a second cluster with a copied configuration", copyDatacenter, twoDatacenters},
 	{"take away a server that is needed", removeNeededServer, nil},
+	{"start an agent with weaker ACL settings", startWeakerAgent, layout.acl},
 	{"start an agent without credentials", startStranger, encrypted},
 }
 

@@ -44,6 +44,8 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"old servers meet a restarted client", three, 1, func(in *incident) { reviveWithWitness(in, in.dc.nodes[3:]) }},
 		{"old servers meet another datacenter", two, 1, func(in *incident) { reviveWithWitness(in, in.dcs[1].nodes) }},
 		{"a laggard restarts alone", three, 1, restartLaggard},
+		{"weaker agents", secure, 6, startWeakerAgent},
+		{"all servers forget ACLs", layout{Servers: []int{3}, Encryption: "key", DownPolicy: "deny"}, 1, forgetACLs},
 		{"initial TTL status", layout{Servers: []int{1}, Encryption: "none"}, 8, restartBeforeReport},
 	} {
 		for seed := range c.seeds {

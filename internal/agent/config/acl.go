@@ -16,7 +16,8 @@ import (
 // ACL is the configuration of access control.
 type ACL struct {
 	Enabled       bool           `key:"acl.enabled"`
-	Secure        bool           `key:"secure"` // servers make the first token by themselves
+	Off           bool           `key:"acl.enabled, set to false"` // and not merely left out
+	Secure        bool           `key:"secure"`                    // servers make the first token by themselves
 	Primary       string         `key:"primary_datacenter"`
 	DefaultPolicy string         `key:"acl.default_policy"`
 	DownPolicy    string         `key:"acl.down_policy"`
@@ -122,8 +123,9 @@ func (a *ACL) takeOld(old ACL) {
 func (c *draft) finishACL(Environment) (warnings []string, _ error) {
 	a, enabled := &c.ACL, c.acl.enabled
 	if a.takeOld(c.acl.old); enabled != nil {
-		a.Enabled = *enabled
+		a.Enabled, a.Off = *enabled, !*enabled
 	}
+	a.Off = a.Off || !a.Enabled && c.allowUnprotected
 	if a.Secure {
 		if enabled != nil && !*enabled || a.DefaultPolicy == "allow" {
 			return nil, errors.New("-secure turns access control on with default_policy deny, and the acl settings say otherwise: leave one of them out")

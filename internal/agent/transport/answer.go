@@ -83,6 +83,10 @@ func Handler(users http.Handler, own Cluster, datacenter string, random entropy.
 			users.ServeHTTP(w, r)
 			return
 		}
+		if r.Header[headerFrom] != nil { // other datacenters use only the HTTP API
+			http.NotFound(w, r)
+			return
+		}
 		if age, err := time.ParseDuration(r.Header.Get(headerMaxStale)); err == nil {
 			r = r.WithContext(state.WithMaxStale(r.Context(), age))
 		}

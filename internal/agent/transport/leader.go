@@ -82,6 +82,9 @@ func (s *sender) probe(home roster.Identity, server netip.AddrPort) forward.Prob
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
 	req.Header.Set(headerNoHold, "probe")
 	setCluster(req.Header, home)
+	if s.needsACL {
+		req.Header[headerNeedsACL] = noHold
+	}
 	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		return forward.Probe{}

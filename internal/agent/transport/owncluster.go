@@ -99,14 +99,18 @@ func clusterOf(h http.Header) (roster.Identity, error) {
 // errOtherCluster is the error of an attempt that such a server has rejected.
 var errOtherCluster = errors.New("the server belongs to another cluster, or has missed a recovery of this one")
 
-// misdirectedError returns the error for a request that a server of another
-// cluster has refused. It is a dial error, so that the request is sent to the
-// next server, unless the request's body has been used up.
-func misdirectedError(req *http.Request) error {
-	if isStream(req) {
-		return errOtherCluster
+// misdirectedError returns the error for a request that a server has rejected with
+// status 421. It is a dial error, so that the request is sent to the next server,
+// unless the request's body has been used up.
+func misdirectedError(req *http.Request, resp *http.Response) error {
+	err := errOtherCluster
+	if reason := resp.Header.Get(headerRejected); reason != "" {
+		err = errors.New(reason)
 	}
-	return dialError(errOtherCluster)
+	if isStream(req) {
+		return err
+	}
+	return dialError(err)
 }
 
 // OnlyOwn returns a handler that passes on the requests of agents that this

@@ -75,7 +75,7 @@ func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Con
 	return &Port{
 		listener: l, gate: openGate{}, receive: receive, log: log,
 		requests: &http.Server{
-			Handler: h, Protocols: &protocols, ReadHeaderTimeout: helloTimeout,
+			Handler: markForeign(h), ConnContext: withCaller, Protocols: &protocols, ReadHeaderTimeout: helloTimeout,
 			HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: forwardStream},
 			ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		},
@@ -181,10 +181,10 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 		err = p.serveBindings(c, r)
 	case kind == portMux:
 		c.SetReadDeadline(time.Time{})
-		err = mux.Serve(ctx, c, r, p.requests.Handler, p.log)
+		err = mux.Serve(context.WithValue(ctx, foreignKey{}, who.Foreign()), c, r, p.requests.Handler, p.log)
 	case kind == portHTTP:
 		c.SetReadDeadline(time.Time{})
-		p.forwarded.hand(&handedConn{Conn: c, r: r, closed: untrack})
+		p.forwarded.hand(&handedConn{Conn: c, r: r, closed: untrack, foreign: who.Foreign()})
 		return
 	default:
 		err = fmt.Errorf("protocol byte %#x is unknown", kind)
@@ -223,6 +223,24 @@ func (p *Port) servePeer(ctx context.Context, c net.Conn, r *bufio.Reader) error
 			return err
 		}
 	}
+}
+
+// foreignKey is the context key that marks the connections of trust.Caller.Foreign callers.
+type foreignKey struct{}
+
+func withCaller(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, foreignKey{}, c.(*handedConn).foreign)
+}
+
+// markForeign treats the requests of such a caller as coming from another datacenter,
+// even if they do not say so.
+func markForeign(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Context().Value(foreignKey{}) == true && r.Header.Get(headerFrom) == "" {
+			r.Header.Set(headerFrom, "unknown")
+		}
+		h.ServeHTTP(w, r)
+	})
 }
 
 // handedListener is a listener for an http.Server. Its connections come from
@@ -268,9 +286,10 @@ func (l *handedListener) Addr() net.Addr { return l.addr }
 // handedConn is a connection whose first bytes have been read into r.
 type handedConn struct {
 	net.Conn
-	r      *bufio.Reader
-	once   sync.Once
-	closed func()
+	r       *bufio.Reader
+	once    sync.Once
+	closed  func()
+	foreign bool // see trust.Caller.Foreign
 }
 
 // Read implements net.Conn.

@@ -24,6 +24,7 @@ type sender struct {
 	transport http.RoundTripper
 	log       *slog.Logger
 	epoch     time.Time
+	needsACL  bool // see Servers.RequireACLs
 
 	mu sync.Mutex // guards the lists of servers and the requests to them
 }
@@ -43,6 +44,10 @@ func (s *sender) attempt(ctx context.Context, req *http.Request, home roster.Ide
 	attempt.Body = attemptBody(req)
 	setCluster(attempt.Header, home)
 	delete(attempt.Header, headerNoHold) // the previous hop may have set it
+	delete(attempt.Header, headerNeedsACL)
+	if s.needsACL {
+		attempt.Header[headerNeedsACL] = noHold
+	}
 	if mayReject {
 		attempt.Header[headerNoHold] = noHold
 	}
@@ -53,7 +58,7 @@ func (s *sender) attempt(ctx context.Context, req *http.Request, home roster.Ide
 	}
 	if err == nil && resp.StatusCode == http.StatusMisdirectedRequest && resp.Header.Get(headerCluster) != "" {
 		resp.Body.Close()
-		err = misdirectedError(req)
+		err = misdirectedError(req, resp)
 	}
 	if err != nil {
 		return nil, bodyError(attempt.Body, req.Context().Err() != nil && s.ctx.Err() == nil, err)

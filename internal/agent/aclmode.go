@@ -1,0 +1,175 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"praetor/internal/agent/durable"
+	"praetor/internal/roster"
+	"praetor/internal/state"
+	"praetor/swim"
+)
+
+// An agent that is started with weaker ACL settings than its cluster must not open
+// the cluster. So servers gossip their mode, and the strictest one counts:
+//
+//	this agent              a server has deny        otherwise
+//	default_policy allow    denies by default        as configured
+//	client, no ACL setting  checks tokens, denies    checks nothing
+//	server, ACLs off        serves nothing           see aclMode.unguarded
+//
+// A failed server counts until it is removed, or a crash would open the cluster.
+const tagACL = "acl"
+
+// strictness orders the values of tagACL.
+type strictness int32
+
+const (
+	aclOff     strictness = iota
+	aclUnknown            // the server runs an older release, which has no tag
+	aclAllow
+	aclDeny
+)
+
+var strictnessOf = map[string]strictness{"off": aclOff, "": aclUnknown, "allow": aclAllow, "deny": aclDeny}
+
+// fileGuarded, in a server's data directory, records that its cluster checks tokens.
+const fileGuarded = "acl-in-use"
+
+// aclMode is what an agent knows about its cluster's access control.
+type aclMode struct {
+	servers atomic.Int32 // the highest strictness of the other servers
+	guarded atomic.Bool  // fileGuarded exists
+}
+
+// aclTag returns this agent's value of tagACL.
+func (a *Agent) aclTag() string {
+	if !a.cfg.ACL.Enabled {
+		return "off"
+	}
+	return a.cfg.ACL.DefaultPolicy
+}
+
+// noteACLModes is called on the pool's loop when the members have changed.
+func (a *Agent) noteACLModes(members []swim.Member) {
+	highest := aclOff
+	for _, m := range members {
+		if m.Tags[roster.TagRole] == roster.RoleServer && m.ID != a.id && !m.State.Gone() {
+			highest = max(highest, strictnessOf[m.Tags[tagACL]])
+		}
+	}
+	was := strictness(a.aclMode.servers.Swap(int32(highest)))
+	if highest == aclDeny && was != aclDeny && a.aclTag() != "deny" && (a.cfg.ACL.Enabled || a.adoptsACLs()) {
+		a.log.Warn("acl: a server has default_policy deny, so this agent denies by default too; give it the same acl settings, or -secure")
+	}
+}
+
+// serversDeny reports whether another server has default_policy deny.
+func (a *Agent) serversDeny() bool { return strictness(a.aclMode.servers.Load()) == aclDeny }
+
+// adoptsACLs reports whether this is a client agent that follows its servers, because
+// its configuration does not say whether to check tokens.
+func (a *Agent) adoptsACLs() bool {
+	return !a.cfg.Server.Enabled && !a.cfg.ACL.Enabled && !a.cfg.ACL.Off
+}
+
+// checksTokens reports whether the agent's own endpoints need tokens now.
+func (a *Agent) checksTokens() bool { return a.cfg.ACL.Enabled || a.adoptsACLs() && a.serversDeny() }
+
+var (
+	errWeakerServer = errors.New("this server checks no tokens, but other servers have default_policy deny, so it serves nothing: start it with -secure or the acl settings of the others")
+	errACLsUnset    = errors.New("this cluster has tokens, but this server was started without access control, so it serves nothing: start it with -secure or acl.enabled = true, or with acl.enabled = false if that is meant")
+)
+
+// unguarded returns an error if this server must serve nothing, because it checks no
+// tokens and its cluster does. Tokens alone do not show that: a cluster without
+// access control gets them by restoring the backup of another.
+func (a *Agent) unguarded() error {
+	switch {
+	case a.driver == nil || a.cfg.ACL.Enabled:
+		return nil
+	case a.serversDeny():
+		return errWeakerServer
+	case a.cfg.ACL.Off:
+		return nil
+	case a.aclMode.guarded.Load() || strictness(a.aclMode.servers.Load()) > aclOff && a.driver.View().ACL.Used():
+		return errACLsUnset
+	}
+	return nil
+}
+
+// readGuarded reads fileGuarded. Older releases left only the first token.
+func (a *Agent) readGuarded() error {
+	if a.data == nil || !a.cfg.Server.Enabled {
+		return nil
+	}
+	if a.cfg.ACL.Off {
+		return a.writeGuarded(false)
+	}
+	text, err := os.ReadFile(a.data.file(fileGuarded))
+	if errors.Is(err, os.ErrNotExist) {
+		_, err = os.Stat(a.data.file(fileFirstToken))
+	}
+	a.aclMode.guarded.Store(!errors.Is(err, os.ErrNotExist) && strings.TrimSpace(string(text)) != "false")
+	return nil
+}
+
+func (a *Agent) writeGuarded(guarded bool) error {
+	a.aclMode.guarded.Store(guarded)
+	if a.data == nil {
+		return nil
+	}
+	return durable.Replace(a.data.file(fileGuarded), []byte(strconv.FormatBool(guarded)+"\n"))
+}
+
+// watchACLs records that the cluster checks tokens, and logs while this server serves
+// nothing for that reason. It ends with ctx.
+func (a *Agent) watchACLs(ctx context.Context) {
+	var logged time.Time
+	for recorded := a.cfg.ACL.Off; ; {
+		checked := a.cfg.ACL.Enabled || strictness(a.aclMode.servers.Load()) >= aclAllow
+		if !recorded && checked && (a.driver.View().ACL.Used() || a.serversDeny() || a.aclTag() == "deny") {
+			if err := a.writeGuarded(true); err != nil {
+				a.log.Warn("acl: cannot record that the cluster checks tokens", "error", err)
+			}
+			recorded = true
+		}
+		if err := a.unguarded(); err != nil && time.Since(logged) > time.Minute {
+			a.log.Error("acl: " + err.Error())
+			logged = time.Now()
+		}
+		if recorded && a.cfg.ACL.Enabled || !sleep(ctx, time.Second) {
+			return
+		}
+	}
+}
+
+// unlessUnguarded rejects users' requests while unguarded returns an error. The
+// status routes need no token in any case.
+func (a *Agent) unlessUnguarded(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := a.unguarded(); err != nil && !strings.HasPrefix(a.routes.Resolve(r), "/v1/status/") {
+			http.Error(w, "Permission denied: "+err.Error(), http.StatusForbidden)
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+// unguardedStore fails all reads while unguarded returns an error.
+type unguardedStore struct {
+	*driver
+	unguarded func() error
+}
+
+// Barrier implements state.Replica.
+func (u unguardedStore) Barrier(ctx context.Context, mode state.ReadMode) error {
+	return cmp.Or(u.driver.Barrier(ctx, mode), u.unguarded()) // in this order: catching up may bring tokens
+}

@@ -1,0 +1,262 @@
+package agent
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"praetor/api"
+	"praetor/internal/agent/config"
+	"praetor/internal/agent/pki"
+	"praetor/internal/agent/transport/mux"
+	"praetor/internal/agent/trust"
+	"praetor/internal/loopback"
+	"praetor/swim"
+	"praetor/swim/keyring"
+)
+
+const (
+	rootToken   = "11111111-1111-4111-8111-111111111111"
+	narrowToken = "22222222-2222-4222-8222-222222222222" // it exists, and has no policy
+	wrongToken  = "33333333-3333-4333-8333-333333333333"
+	gossipKey   = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+)
+
+// publicRoutes work without a token. The lists among the others do too, but are empty.
+var publicRoutes = []string{"/v1/status/leader", "/v1/status/peers", "/v1/agent/version", "/v1/catalog/datacenters",
+	"/v1/coordinate/datacenters", "/v1/acl/replication", "/v1/acl/login", "/v1/acl/bootstrap",
+	"/v1/acl/explain",      // of the caller's own token
+	"/v1/session/destroy/", // of a session that does not exist
+}
+
+// fortress is a server with every listener and every protection.
+type fortress struct {
+	*testing.T
+	agent   *Agent
+	ip, dir string
+	ca      *tls.Certificate
+}
+
+func (f *fortress) must(err error) {
+	f.Helper()
+	if err != nil {
+		f.Fatal(err)
+	}
+}
+
+func (f *fortress) save(name string, pair *tls.Certificate) (cert, key string) {
+	certPEM, keyPEM, err := pki.Encode(pair)
+	cert, key = filepath.Join(f.dir, name+".pem"), filepath.Join(f.dir, name+".key")
+	f.must(errors.Join(err, os.WriteFile(cert, certPEM, 0o600), os.WriteFile(key, keyPEM, 0o600)))
+	return cert, key
+}
+
+// tlsFiles returns the TLS settings of a machine with a certificate for name, or with none.
+func (f *fortress) tlsFiles(name string) string {
+	ca, _ := f.save("ca", f.ca)
+	text := fmt.Sprintf("ca_file = %q, verify_outgoing = true", ca)
+	if name != "" {
+		pair, err := pki.Issue(f.ca, pki.Request{Name: name, Lifetime: time.Hour})
+		f.must(err)
+		cert, key := f.save(name, pair)
+		text += fmt.Sprintf(", cert_file = %q, key_file = %q", cert, key)
+	}
+	return "tls { defaults { " + text + " } }"
+}
+
+func newFortress(t *testing.T) *fortress {
+	dir, err := os.MkdirTemp("", "") // short enough for the path of a socket
+	f := &fortress{T: t, ip: loopback.Net(t) + "1", dir: dir}
+	f.must(err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	f.ca, err = pki.NewCA(pki.Request{Name: "ca", Lifetime: time.Hour})
+	f.must(err)
+	cfg, _, err := config.Load([]string{"-server", "-bootstrap", "-node=private-node", "-bind=" + f.ip, "-client=" + f.ip, "-data-dir=" + dir, "-secure", "-encrypt=" + gossipKey,
+		"-hcl", f.tlsFiles("server.dc1.consul"), "-hcl", fmt.Sprintf(`
+			tls { internal_rpc { verify_incoming = true, verify_server_hostname = true } }
+			auto_encrypt { allow_tls = true }
+			ports { https = 8501 }
+			addresses { http = "%s unix://%s/http" }
+			acl { tokens { initial_management = %q } }`, f.ip, dir, rootToken)}, config.OS())
+	f.must(err)
+	f.agent, err = Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
+	f.must(err)
+	t.Cleanup(f.agent.Stop)
+	for path, body := range map[string]string{"/v1/kv/private-key": "x", "/v1/acl/token": `{"SecretID": "` + narrowToken + `"}`} {
+		if status, text := f.send(f.userListeners()["HTTP"], "PUT", path, rootToken, body); status != 200 {
+			t.Fatalf("PUT %s: %d %s", path, status, text)
+		}
+	}
+	return f
+}
+
+// send returns the status 0 if there is no response.
+func (f *fortress) send(via http.RoundTripper, method, path, token, body string) (status int, text string) {
+	r, err := http.NewRequestWithContext(f.Context(), method, "http://"+f.ip+":8300"+path, strings.NewReader(body))
+	f.must(err)
+	if token != "" {
+		r.Header.Set("X-Consul-Token", token)
+	}
+	resp, err := via.RoundTrip(r)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer resp.Body.Close()
+	b, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(b)
+}
+
+func (f *fortress) userListeners() map[string]http.RoundTripper {
+	over := func(dial func() (net.Conn, error)) http.RoundTripper {
+		t := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return dial() }}
+		f.Cleanup(t.CloseIdleConnections)
+		return t
+	}
+	return map[string]http.RoundTripper{
+		"HTTP":        over(func() (net.Conn, error) { return net.Dial("tcp", f.ip+":8500") }),
+		"HTTPS":       over(func() (net.Conn, error) { return tls.Dial("tcp", f.ip+":8501", &tls.Config{InsecureSkipVerify: true}) }),
+		"Unix socket": over(func() (net.Conn, error) { return net.Dial("unix", f.dir+"/http") }),
+	}
+}
+
+// A machine connects to the server port with some credentials.
+type machine struct {
+	name      string
+	settings  string // of TLS
+	hasKey    bool
+	protocols string // that admit it
+	foreign   bool
+}
+
+func (f *fortress) machines() []machine {
+	return []machine{
+		{name: "a stranger"},
+		{name: "a stranger with TLS", settings: f.tlsFiles("")},
+		{"the gossip key", f.tlsFiles(""), true, "FH", false},
+		{"a client's certificate", f.tlsFiles("client.dc1.consul"), true, "FH", false},
+		{"a server's certificate", f.tlsFiles("server.dc1.consul"), true, "FHBP", false},
+		{"a server of another datacenter", f.tlsFiles("server.dc2.consul"), true, "FHB", true},
+	}
+}
+
+func (f *fortress) dial(m machine, protocol byte) (net.Conn, error) {
+	cfg, _, err := config.Load([]string{"-bind=" + f.ip, "-data-dir=" + f.dir, "-hcl", m.settings + "\nnode_name = \"caller\""}, config.OS())
+	f.must(err)
+	pool := trust.Pool{Keys: func() []keyring.Key { return nil }, Members: func() []swim.Member { return nil }}
+	if m.hasKey {
+		pool.Keys = f.agent.guard.Keys
+	}
+	policy, err := trust.New(cfg, pool, pool, slog.New(slog.DiscardHandler))
+	f.must(err)
+	c, err := net.Dial("tcp", f.agent.serverAddr().String())
+	f.must(err)
+	f.Cleanup(func() { c.Close() })
+	secure, err := policy.GreetLAN(c, f.agent.serverAddr(), protocol)
+	if err == nil && m.settings == "" { // in plain text, a rejection only closes the connection
+		_, err = c.Read(make([]byte, 1))
+	}
+	return secure, err
+}
+
+func (f *fortress) serverPort(m machine) map[string]http.RoundTripper {
+	var http2 http.Protocols
+	http2.SetUnencryptedHTTP2(true)
+	return map[string]http.RoundTripper{
+		"frames": mux.NewClient(f.Context(), func(context.Context, string) (net.Conn, error) { return f.dial(m, 'F') }),
+		"HTTP/2": &http.Transport{Protocols: &http2, DialContext: func(context.Context, string, string) (net.Conn, error) { return f.dial(m, 'H') }},
+	}
+}
+
+// TestEveryRouteOnEveryListener backs the threat model in docs/manual/security.md. What
+// it expects is written down here, apart from the route table.
+func TestEveryRouteOnEveryListener(t *testing.T) {
+	f := newFortress(t)
+	for name, via := range f.userListeners() {
+		f.walk(name, via, nil)
+	}
+	own := []string{"/v1/agent/", "/v1/event/list"}
+	for _, m := range f.machines() {
+		for _, protocol := range []byte("FHBP") {
+			if _, err := f.dial(m, protocol); (err == nil) != strings.Contains(m.protocols, string(protocol)) {
+				t.Errorf("%s, protocol %c: %v; it may use %q", m.name, protocol, err, m.protocols)
+			}
+		}
+		if m.protocols == "" {
+			continue
+		}
+		hidden := own
+		if m.foreign {
+			hidden = append(hidden, "/v1/catalog/datacenters", "/v1/coordinate/datacenters", "/internal/")
+		}
+		for name, via := range f.serverPort(m) {
+			f.walk(m.name+", "+name, via, append(hidden, "/ui/", "/debug/"))
+		}
+	}
+	if status, text := f.send(f.userListeners()["HTTP"], "GET", "/v1/kv/?keys", rootToken, ""); strings.TrimSpace(text) != `["private-key"]` {
+		t.Errorf("afterward the keys are %d %s", status, text)
+	}
+}
+
+// walk sends every method of every route with each token. The routes below the hidden
+// prefixes must not exist, even for the management token. The others must exist, and
+// show and change nothing for a token without permissions.
+func (f *fortress) walk(listener string, via http.RoundTripper, hidden []string) {
+	routes := f.agent.routes.Routes()
+	for _, path := range []string{"/internal/registered/", "/internal/node/", "/internal/service/", "/ui/", "/debug/pprof/"} {
+		routes = append(routes, api.Route{Path: path, Methods: []api.Method{{Name: "GET"}}})
+	}
+	routes = append(routes, api.Route{Path: "/internal/write", Methods: []api.Method{{Name: "POST"}}})
+	for _, route := range routes {
+		isAPI := strings.HasPrefix(route.Path, "/v1/")
+		absent := slices.ContainsFunc(hidden, func(p string) bool { return strings.HasPrefix(route.Path, p) }) || hidden == nil && !isAPI
+		tokens := []string{"", narrowToken, wrongToken}
+		if absent {
+			tokens = append(tokens, rootToken)
+		} else if status, text := f.send(via, "OPTIONS", route.Path, "", ""); isAPI && status != 200 {
+			f.Errorf("%s: OPTIONS %s: %d %s", listener, route.Path, status, text)
+		}
+		path := route.Path
+		if strings.HasSuffix(path, "/") {
+			path += map[bool]string{false: "private-node", true: "private-key"}[path == "/v1/kv/"]
+		}
+		for _, method := range route.Methods {
+			for _, token := range tokens {
+				if route.Path == "/v1/acl/logout" || route.Path == "/v1/acl/token/self" && token == narrowToken {
+					continue // a token may read and delete itself
+				}
+				status, text := f.send(via, method.Name, path, token, "")
+				leaks := strings.Contains(text, "private-") || strings.Contains(text, gossipKey) || strings.Contains(text, rootToken)
+				switch {
+				case absent && status != 404, status == 0:
+				case status == 200 && !slices.Contains(publicRoutes, route.Path) && (leaks || method.Name != "GET"):
+				default:
+					continue
+				}
+				f.Errorf("%s: %s %s with the token %q: %d %.100s", listener, method.Name, path, token, status, text)
+			}
+		}
+	}
+}
+
+func TestUsersCannotSetTheHeadersOfAgents(t *testing.T) {
+	r := httptest.NewRequest("GET", "/v1/kv/a", nil)
+	r.Header = http.Header{"X-Praetor-Datacenter": {"dc2"}, "X-Praetor-Keyring-Relayed": {"true"}, "X-Consul-Token": {"t"}}
+	var got http.Header
+	next := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = r.Header })
+	httpAccess{config.HTTP{}, nil, next}.ServeHTTP(httptest.NewRecorder(), r)
+	if len(got) != 1 || got.Get("X-Consul-Token") != "t" {
+		t.Errorf("the API gets the headers %v", got)
+	}
+}

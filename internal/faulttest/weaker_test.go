@@ -1,0 +1,83 @@
+package faulttest
+
+import (
+	"strings"
+	"time"
+
+	"github.com/miekg/dns"
+)
+
+// startWeakerAgent adds a server or a client agent whose ACL settings were forgotten or
+// are weaker than the cluster's. No agent may serve a request without a token.
+func startWeakerAgent(in *incident) {
+	server := in.seed%2 == 0 && in.replicated() // the death of a second voter would stop the cluster
+	guest := in.guest(in.dc, server, func(n *node) {
+		delete(n.config, "bootstrap_expect")
+		switch variant := in.seed / 2 % 3; {
+		case variant == 0:
+			n.config["acl"].(object)["default_policy"] = "allow"
+		case variant == 1 && server:
+			n.config["acl"] = object{"enabled": false}
+		default:
+			delete(n.config, "acl")
+		}
+	})
+	u := in.checks(authorized)
+	u.within(recoveryTime, func() {
+		if r := u.in(in.dc).get("agent/members"); !strings.Contains(r.body, guest.name) {
+			u.failf("%v; want %s", r, guest)
+		}
+	})
+	in.sleep(5 * time.Second)
+	for _, n := range append(running(in.dc.nodes), guest) {
+		u.at(n).expectClosed()
+	}
+	in.carryOn()
+	guest.kill()
+	u.within(recoveryTime, func() {
+		u.in(in.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
+		u.in(in.dc).get("agent/members").has("#", len(in.dc.nodes))
+	})
+}
+
+// expectClosed checks that the user's agent gives nothing to a caller without a token.
+func (u *user) expectClosed() {
+	for _, request := range []string{"GET kv/" + baselineKey + "?stale", "PUT kv/open", "GET snapshot?stale", "GET operator/keyring",
+		"GET agent/self", "PUT event/fire/open", "PUT agent/maintenance?enable=false"} {
+		method, path, _ := strings.Cut(request, " ")
+		if r := u.as("").send(method, path, nil); r.status == 200 {
+			u.failf("%v; that needs a token", r)
+		}
+	}
+}
+
+// forgetACLs restarts all servers without their ACL settings. The cluster opens only
+// when the operator turns ACLs off explicitly, and never through an agent that has them.
+func forgetACLs(in *incident) {
+	u, client := in.checks(authorized), in.dc.nodes[len(in.dc.nodes)-1]
+	restart := func(change func(object)) {
+		in.powerOff(in.dc.nodes...)
+		for _, n := range in.dc.nodes {
+			if n.server {
+				change(n.config)
+			}
+			n.start()
+		}
+		in.sleep(10 * time.Second)
+	}
+	restart(func(config object) { delete(config, "acl") })
+	for _, n := range in.dc.nodes {
+		u.at(n).expectClosed()
+		u.at(n).sendDNS("baseline.service", dns.TypeA).code(500)
+	}
+	if r := u.at(in.leader).send("GET", "kv/"+baselineKey, nil); !strings.Contains(r.body, "acl.enabled = false if that is meant") {
+		u.failf("%v; want advice", r)
+	}
+
+	restart(func(config object) { config["acl"] = object{"enabled": false} })
+	u.at(in.leader).as("").send("GET", "kv/"+baselineKey, nil).ok()
+	u.at(client).expectClosed()
+
+	restart(func(config object) { delete(config, "acl") })
+	u.at(in.leader).as("").send("GET", "kv/"+baselineKey, nil).ok()
+}
