@@ -57,7 +57,7 @@ func (a *API) methodPut(c *call) (any, error) {
 			m.Type, op = cmp.Or(m.Type, old.Type), acl.OpUpdate
 		}
 	}
-	switch _, err := login.New(a.cfg.Access.Network, m.Type, m.Config); {
+	switch err := login.Check(m.Type, m.Config); {
 	case err != nil:
 		return nil, fmt.Errorf("Invalid Auth Method: %w", err)
 	case a.cfg.Access.Secondary() && !a.cfg.Access.CopyTokens:
@@ -142,23 +142,31 @@ const (
 // logins keeps the verifier of each auth method, and so the keys that it has fetched.
 type logins struct {
 	active atomic.Int64
-	byName sync.Map // of verifier
+	mu     sync.Mutex
+	byName map[string]verifier
 }
 
+// A verifier serves one version of an auth method, so that an update drops the cached keys.
 type verifier struct {
 	login.Method
-	hash []byte // of the auth method
+	of acl.Stamp
 }
 
 func (l *logins) verifier(n network.Network, m *acl.AuthMethod) (login.Method, error) {
-	if v, ok := l.byName.Load(m.Name); ok && bytes.Equal(v.(verifier).hash, m.Hash) {
-		return v.(verifier), nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if v, ok := l.byName[m.Name]; ok && v.of.ModifyIndex == m.ModifyIndex && bytes.Equal(v.of.Hash, m.Hash) {
+		return v, nil
 	}
 	v, err := login.New(n, m.Type, m.Config)
-	if err == nil {
-		l.byName.Store(m.Name, verifier{v, m.Hash})
+	if err != nil {
+		return nil, err
 	}
-	return v, err
+	if l.byName == nil {
+		l.byName = map[string]verifier{}
+	}
+	l.byName[m.Name] = verifier{v, m.Stamp}
+	return v, nil
 }
 
 // aclLogin exchanges a bearer token for a token.

@@ -1,14 +1,14 @@
 package login
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto"
-	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,31 +17,20 @@ import (
 
 // jwt checks signed tokens.
 type jwt struct {
-	keySource
+	JWTValidationPubKeys                  []string
+	JWKSURL, JWKSCACert                   string
+	OIDCDiscoveryURL, OIDCDiscoveryCACert string
+
 	JWTSupportedAlgs                 []string // none: all of algorithms
 	BoundIssuer                      string
 	BoundAudiences                   []string
 	ClaimMappings, ListClaimMappings map[string]string // from a claim, or a JSON pointer, to its name in binding rules
 
 	ExpirationLeeway, NotBeforeLeeway, ClockSkewLeeway leeway
+
+	keys   keySet  // of JWTValidationPubKeys
+	issuer *issuer // nil if the keys are configured
 }
-
-// leeway is by how much clocks may differ: a duration, or seconds. Below zero it is none.
-type leeway time.Duration
-
-const defaultSkew = leeway(time.Minute)
-
-func (l *leeway) UnmarshalJSON(b []byte) error {
-	text := strings.Trim(string(b), `"`)
-	d, err := time.ParseDuration(text)
-	if err != nil {
-		d, err = time.ParseDuration(text + "s")
-	}
-	*l = leeway(d)
-	return err
-}
-
-func (l leeway) seconds() float64 { return max(0, time.Duration(l).Seconds()) }
 
 func (j *jwt) prepare(n network.Network) error {
 	for _, alg := range j.JWTSupportedAlgs {
@@ -53,11 +42,49 @@ func (j *jwt) prepare(n network.Network) error {
 		j.JWTSupportedAlgs = algorithms
 	}
 	j.BoundIssuer = cmp.Or(j.BoundIssuer, j.OIDCDiscoveryURL)
-	return j.keySource.prepare(n)
+	if min(len(j.JWTValidationPubKeys), 1)+min(len(j.JWKSURL), 1)+min(len(j.OIDCDiscoveryURL), 1) != 1 {
+		return errors.New("Config needs exactly one of JWTValidationPubKeys, JWKSURL and OIDCDiscoveryURL")
+	}
+	for i, text := range j.JWTValidationPubKeys {
+		public := parsePEM(text)
+		if public == nil {
+			return fmt.Errorf("Config.JWTValidationPubKeys: number %d is no public key or certificate in PEM form", i+1)
+		}
+		j.keys = append(j.keys, key{public: public})
+	}
+	if j.keys != nil {
+		return nil
+	}
+	client, err := newClient(n, j.JWKSCACert+j.OIDCDiscoveryCACert)
+	j.issuer = &issuer{client: client, name: j.BoundIssuer, discoveryURL: j.OIDCDiscoveryURL, keysURL: j.JWKSURL}
+	return err
+}
+
+func (j *jwt) mistake() error {
+	if max(j.ClockSkewLeeway, j.ExpirationLeeway, j.NotBeforeLeeway) > maxLeeway {
+		return errors.New(`Config: a leeway is at most 24h; write it with a unit, such as "30s"`)
+	}
+	for _, m := range []map[string]string{j.ClaimMappings, j.ListClaimMappings} {
+		if len(slices.Compact(slices.Sorted(maps.Values(m)))) < len(m) {
+			return errors.New("Config: two claims are mapped to the same name")
+		}
+	}
+	for i, k := range j.keys {
+		if !slices.ContainsFunc(algorithms, k.fits) {
+			return fmt.Errorf("Config.JWTValidationPubKeys: number %d is not RSA of %d to %d bits, P-256, P-384, P-521 or Ed25519", i+1, minRSABits, maxRSABits)
+		}
+	}
+	if j.issuer != nil {
+		return checkURL("JWKSURL or OIDCDiscoveryURL", j.JWKSURL+j.OIDCDiscoveryURL)
+	}
+	if !slices.ContainsFunc(j.keys, func(k key) bool { return slices.ContainsFunc(j.JWTSupportedAlgs, k.fits) }) {
+		return errors.New("Config: none of JWTValidationPubKeys works with any of JWTSupportedAlgs")
+	}
+	return nil
 }
 
 func (j *jwt) Example() Claims {
-	c := j.mapped(nil)
+	c, _ := j.mapped(nil) // a missing claim is no error
 	for name := range c.Values {
 		c.Values[name] = "x"
 	}
@@ -65,106 +92,127 @@ func (j *jwt) Example() Claims {
 }
 
 func (j *jwt) Verify(ctx context.Context, bearer string, now time.Time) (Claims, error) {
-	var header struct {
-		Alg  string
-		Crit []string
+	t, err := parseToken(bearer)
+	switch {
+	case err != nil:
+	case !slices.Contains(j.JWTSupportedAlgs, t.alg):
+		err = refused(fmt.Sprintf("the algorithm %.20q is not allowed", t.alg))
+	case j.issuer != nil:
+		err = j.issuer.verify(ctx, t, now)
+	case !j.keys.signed(t):
+		err = errSignature
 	}
-	parts := strings.Split(bearer, ".")
-	if len(parts) != 3 || !decodePart(parts[0], &header) || len(header.Crit) > 0 {
-		return Claims{}, refused("it is no signed JWT")
-	}
-	if !slices.Contains(j.JWTSupportedAlgs, header.Alg) {
-		return Claims{}, refused(fmt.Sprintf("the algorithm %.20q is not allowed", header.Alg))
-	}
-	keys, err := j.keys(ctx, now)
 	if err != nil {
-		return Claims{}, fmt.Errorf("get the issuer's keys: %w", err)
-	}
-	signed, signature := []byte(parts[0]+"."+parts[1]), unpack(parts[2])
-	if !slices.ContainsFunc(keys, func(k crypto.PublicKey) bool { return verifies(k, header.Alg, signed, signature) }) {
-		return Claims{}, refused("none of the keys has signed it")
-	}
-	var claims map[string]any
-	if !decodePart(parts[1], &claims) {
-		return Claims{}, refused("its claims are no JSON object")
-	}
-	if err := j.check(claims, float64(now.Unix())); err != nil {
 		return Claims{}, err
 	}
-	return j.mapped(claims), nil
+	claims := parseObject(t.payload)
+	if claims == nil {
+		return Claims{}, refused("its claims are not a JSON object with unique names")
+	}
+	if err := cmp.Or(checkTypes(claims, "claim", claimTypes), j.check(claims, float64(now.UnixMilli())/1000)); err != nil {
+		return Claims{}, err
+	}
+	return j.mapped(claims)
 }
 
 // check verifies the times, the issuer and the audience of the token.
-func (j *jwt) check(claims map[string]any, now float64) error {
-	second := func(name string) float64 {
-		n, _ := claims[name].(json.Number)
-		f, _ := n.Float64()
-		return f
+func (j *jwt) check(claims object, now float64) error {
+	notBefore, _ := date(claims["nbf"])
+	issued, _ := date(claims["iat"])
+	begins := max(notBefore, issued)
+	ends, ok := date(claims["exp"])
+	if !ok {
+		ends = begins // it is valid only for the leeway
 	}
-	skew, audiences := cmp.Or(j.ClockSkewLeeway, defaultSkew).seconds(), texts(claims["aud"])
-	begins := max(second("nbf"), second("iat"))
-	ends := cmp.Or(second("exp"), begins) // without an end it is good only right after its beginning
+	skew := cmp.Or(j.ClockSkewLeeway, defaultSkew).seconds()
+	audiences, _ := texts(claims["aud"])
 	switch {
-	case now > ends+skew+j.ExpirationLeeway.seconds():
+	case now >= ends+skew+j.ExpirationLeeway.seconds():
 		return refused("it has expired, or does not say when it does")
 	case now < begins-skew-j.NotBeforeLeeway.seconds():
 		return refused("its time has not come yet")
 	case j.BoundIssuer != "" && claims["iss"] != j.BoundIssuer:
 		return refused("its issuer is not the BoundIssuer")
-	case len(audiences)+len(j.BoundAudiences) > 0 && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(j.BoundAudiences, a) }):
+	case (claims["aud"] != nil || len(j.BoundAudiences) > 0) && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(j.BoundAudiences, a) }):
 		return refused("its audience is none of the BoundAudiences")
 	}
 	return nil
 }
 
-func (j *jwt) mapped(claims map[string]any) Claims {
+// mapped returns the claims under their names in binding rules. A claim that is missing
+// or null is empty. One of the wrong type is an error, or it would pass a selector with !=.
+func (j *jwt) mapped(claims object) (Claims, error) {
 	c := Claims{map[string]string{}, map[string][]string{}}
-	for from, to := range j.ClaimMappings {
-		c.Values["value."+to] = strings.Join(texts(claim(claims, from)), ",")
+	for _, from := range slices.Sorted(maps.Keys(j.ClaimMappings)) {
+		v, found := claim(claims, from)
+		value, ok := scalar(v)
+		if !found || !ok && v != nil {
+			return Claims{}, wrongType("claim", from)
+		}
+		to := "value." + j.ClaimMappings[from]
+		c.Values[to] = cmp.Or(c.Values[to], value)
 	}
-	for from, to := range j.ListClaimMappings {
-		c.Lists["list."+to] = texts(claim(claims, from))
+	for _, from := range slices.Sorted(maps.Keys(j.ListClaimMappings)) {
+		v, found := claim(claims, from)
+		list, ok := texts(v)
+		if !found || !ok && v != nil {
+			return Claims{}, wrongType("claim", from)
+		}
+		to := "list." + j.ListClaimMappings[from]
+		c.Lists[to] = append(c.Lists[to], list...)
 	}
-	return c
+	return c, nil
 }
 
-// claim returns the claim with a name, or at a JSON pointer such as /kubernetes.io/namespace.
-func claim(claims map[string]any, name string) any {
+// claim returns the claim with a name, or at a JSON pointer (RFC 6901) such as
+// /kubernetes.io/namespace, or nil. It returns false if the pointer leads through a
+// value that cannot have the next member.
+func claim(claims object, name string) (any, bool) {
 	if !strings.HasPrefix(name, "/") {
-		return claims[name]
+		return claims[name], true
 	}
 	var v any = claims
 	for step := range strings.SplitSeq(name[1:], "/") {
-		object, _ := v.(map[string]any)
-		v = object[strings.NewReplacer("~1", "/", "~0", "~").Replace(step)]
-	}
-	return v
-}
-
-// texts returns a value, or the values in a list, as text.
-func texts(v any) (all []string) {
-	switch v := v.(type) {
-	case string, bool, json.Number:
-		return []string{fmt.Sprint(v)}
-	case []any:
-		for _, item := range v {
-			all = append(all, texts(item)...)
+		switch parent := v.(type) {
+		case nil:
+		case object:
+			v = parent[strings.NewReplacer("~1", "/", "~0", "~").Replace(step)]
+		case []any:
+			i, err := strconv.ParseUint(step, 10, 31)
+			if err != nil || int(i) >= len(parent) {
+				return nil, err == nil
+			}
+			v = parent[i]
+		default:
+			return nil, false
 		}
 	}
-	return all
+	return v, true
 }
 
-// unpack decodes base64url. It returns nil for anything else.
-func unpack(text string) []byte {
-	b, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "="))
-	if err != nil {
-		return nil
+// scalar returns a string, number or boolean as text.
+func scalar(v any) (string, bool) {
+	switch v.(type) {
+	case string, bool, json.Number:
+		return fmt.Sprint(v), true
 	}
-	return b
+	return "", false
 }
 
-func decodePart(text string, v any) bool {
-	d := json.NewDecoder(bytes.NewReader(unpack(text)))
-	d.UseNumber()
-	return d.Decode(v) == nil
+// texts returns a scalar, or a list of scalars, as text. Like Consul, it drops empty strings.
+func texts(v any) (all []string, ok bool) {
+	list, ok := v.([]any)
+	if !ok {
+		list = []any{v}
+	}
+	for _, item := range list {
+		text, ok := scalar(item)
+		if !ok {
+			return nil, false
+		}
+		if text != "" {
+			all = append(all, text)
+		}
+	}
+	return all, true
 }

@@ -1,7 +1,6 @@
 package login
 
 import (
-	"context"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -9,78 +8,80 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/pem"
-	"errors"
-	"fmt"
 	"math/big"
-	"net/http"
 	"slices"
 	"strings"
-	"time"
-
-	"praetor/internal/network"
-	"praetor/internal/slowlock"
 )
 
 // algorithms are those with a public key (RFC 7518). With "none", or with HMAC
 // and the public key as its secret, anybody could sign.
 var algorithms = []string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"}
 
-// verifies reports whether a key has made a signature with one of the algorithms.
-func verifies(key crypto.PublicKey, alg string, signed, signature []byte) bool {
-	if k, ok := key.(ed25519.PublicKey); ok || alg == "EdDSA" {
-		return alg == "EdDSA" && len(k) == ed25519.PublicKeySize && ed25519.Verify(k, signed, signature)
+const (
+	minRSABits = 2048  // RFC 7518, 3.3
+	maxRSABits = 16384 // bounds the work for one login
+)
+
+var errSignature = refused("none of the keys has signed it")
+
+// key is a public key, with the ID and the algorithm to which its JWK limits it, if any.
+type key struct {
+	public   crypto.PublicKey
+	kid, alg string
+}
+
+type keySet []key
+
+// signed reports whether one of the keys has signed t, whose alg is one of algorithms.
+func (s keySet) signed(t signedToken) bool {
+	return slices.ContainsFunc(s, func(k key) bool {
+		return (k.kid == "" || t.kid == "" || k.kid == t.kid) && k.fits(t.alg) && k.verifies(t)
+	})
+}
+
+// fits reports whether the key may be used with one of the algorithms.
+func (k key) fits(alg string) bool {
+	if k.alg != "" && k.alg != alg {
+		return false
 	}
-	hash := map[string]crypto.Hash{"256": crypto.SHA256, "384": crypto.SHA384, "512": crypto.SHA512}[alg[2:]]
-	h := hash.New()
-	h.Write(signed)
-	switch k := key.(type) {
+	switch public := k.public.(type) {
 	case *rsa.PublicKey:
-		return alg[0] == 'R' && rsa.VerifyPKCS1v15(k, hash, h.Sum(nil), signature) == nil ||
-			alg[0] == 'P' && rsa.VerifyPSS(k, hash, h.Sum(nil), signature, nil) == nil
+		return (alg[0] == 'R' || alg[0] == 'P') && public.N.BitLen() >= minRSABits && public.N.BitLen() <= maxRSABits
 	case *ecdsa.PublicKey:
-		n := (k.Params().BitSize + 7) / 8
-		return alg[0] == 'E' && len(signature) == 2*n && ecdsa.Verify(k, h.Sum(nil), number(signature[:n]), number(signature[n:]))
+		return alg == map[int]string{256: "ES256", 384: "ES384", 521: "ES512"}[public.Params().BitSize]
+	case ed25519.PublicKey:
+		return alg == "EdDSA" && len(public) == ed25519.PublicKeySize
+	}
+	return false
+}
+
+// verifies checks the signature of a token whose algorithm fits the key.
+func (k key) verifies(t signedToken) bool {
+	if public, ok := k.public.(ed25519.PublicKey); ok {
+		return ed25519.Verify(public, t.input, t.signature)
+	}
+	hash := map[string]crypto.Hash{"256": crypto.SHA256, "384": crypto.SHA384, "512": crypto.SHA512}[t.alg[2:]]
+	h := hash.New()
+	h.Write(t.input)
+	switch public := k.public.(type) {
+	case *rsa.PublicKey:
+		if t.alg[0] == 'P' {
+			return rsa.VerifyPSS(public, hash, h.Sum(nil), t.signature, nil) == nil
+		}
+		return rsa.VerifyPKCS1v15(public, hash, h.Sum(nil), t.signature) == nil
+	case *ecdsa.PublicKey:
+		n := coordinateSize(public.Curve)
+		return len(t.signature) == 2*n && ecdsa.Verify(public, h.Sum(nil), number(t.signature[:n]), number(t.signature[n:]))
 	}
 	return false
 }
 
 func number(b []byte) *big.Int { return new(big.Int).SetBytes(b) }
 
-// keySource says where an issuer's public keys are.
-type keySource struct {
-	JWTValidationPubKeys                  []string
-	JWKSURL, JWKSCACert                   string
-	OIDCDiscoveryURL, OIDCDiscoveryCACert string
+func coordinateSize(c elliptic.Curve) int { return (c.Params().BitSize + 7) / 8 }
 
-	client  *http.Client   // nil if the keys are configured
-	mu      slowlock.Mutex // held during a fetch
-	known   []crypto.PublicKey
-	err     error
-	fetched time.Time
-}
-
-// keysLast is how long an issuer's answer counts. Anybody may try to log in,
-// and must not make us flood the issuer.
-const keysLast = 10 * time.Second
-
-func (s *keySource) prepare(n network.Network) (err error) {
-	if min(len(s.JWTValidationPubKeys), 1)+min(len(s.JWKSURL), 1)+min(len(s.OIDCDiscoveryURL), 1) != 1 {
-		return errors.New("Config needs exactly one of JWTValidationPubKeys, JWKSURL and OIDCDiscoveryURL")
-	}
-	for i, text := range s.JWTValidationPubKeys {
-		key := parseKey(text)
-		if key == nil {
-			return fmt.Errorf("Config.JWTValidationPubKeys: number %d is no public key or certificate in PEM form", i+1)
-		}
-		s.known = append(s.known, key)
-	}
-	if s.known == nil {
-		s.client, err = newClient(n, s.JWKSCACert+s.OIDCDiscoveryCACert)
-	}
-	return err
-}
-
-func parseKey(text string) crypto.PublicKey {
+// parsePEM returns the public key in a PEM text, or nil.
+func parsePEM(text string) crypto.PublicKey {
 	block, _ := pem.Decode([]byte(strings.TrimSpace(text)))
 	if block == nil {
 		return nil
@@ -97,53 +98,44 @@ func parseKey(text string) crypto.PublicKey {
 	return nil
 }
 
-func (s *keySource) keys(ctx context.Context, now time.Time) ([]crypto.PublicKey, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.client != nil && now.Sub(s.fetched) > keysLast {
-		s.fetched = now
-		s.known, s.err = s.fetchKeys(context.WithoutCancel(ctx)) // others wait for them too
-	}
-	return s.known, s.err
-}
-
-func (s *keySource) fetchKeys(ctx context.Context) (keys []crypto.PublicKey, err error) {
-	get := func(url string, answer any) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-		if err != nil {
-			return err
-		}
-		return fetch(s.client, req, answer)
-	}
-	issuer := struct {
-		Keys string `json:"jwks_uri"`
-	}{s.JWKSURL}
-	if s.OIDCDiscoveryURL != "" {
-		if err := get(strings.TrimSuffix(s.OIDCDiscoveryURL, "/")+"/.well-known/openid-configuration", &issuer); err != nil {
-			return nil, err
+// parseJWKs returns the keys that may verify signatures. It skips the others, so that
+// one unusable key does not disable the set (RFC 7517, 5).
+func parseJWKs(list []any) (keys keySet) {
+	for _, item := range list {
+		jwk, _ := item.(object)
+		ops, limited := jwk["key_ops"].([]any)
+		switch {
+		case checkTypes(jwk, "key", keyTypes) != nil:
+		case jwk["use"] != nil && jwk["use"] != "sig":
+		case limited && !slices.Contains(ops, "verify"):
+		case jwk["d"] != nil: // the private key is published, so anybody can sign
+		default:
+			k := key{public: publicKey(jwk)}
+			k.kid, _ = jwk["kid"].(string)
+			k.alg, _ = jwk["alg"].(string)
+			if slices.ContainsFunc(algorithms, k.fits) {
+				keys = append(keys, k)
+			}
 		}
 	}
-	var set struct{ Keys []webKey }
-	err = get(issuer.Keys, &set)
-	for _, k := range set.Keys {
-		keys = append(keys, k.public())
-	}
-	return keys, err
+	return keys
 }
 
-// webKey is a JSON Web Key.
-type webKey struct{ Kty, Use, Crv, N, E, X, Y string }
-
-// public returns the key, or nil if it cannot check signatures.
-func (k webKey) public() crypto.PublicKey {
-	switch curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[k.Crv]; {
-	case k.Use == "enc":
-	case k.Kty == "RSA":
-		return &rsa.PublicKey{N: number(unpack(k.N)), E: int(number(unpack(k.E)).Int64())}
-	case k.Crv == "Ed25519":
-		return ed25519.PublicKey(unpack(k.X))
-	case curve != nil:
-		if key, err := ecdsa.ParseUncompressedPublicKey(curve, slices.Concat([]byte{4}, unpack(k.X), unpack(k.Y))); err == nil {
+// publicKey returns the key of a JWK (RFC 7518, 6; RFC 8037, 2), or nil.
+func publicKey(jwk object) crypto.PublicKey {
+	field := func(name string) []byte {
+		text, _ := jwk[name].(string)
+		return unpack(strings.TrimRight(text, "=")) // some issuers pad
+	}
+	crv, _ := jwk["crv"].(string)
+	curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[crv]
+	switch kty, e := jwk["kty"], number(field("e")); {
+	case kty == "RSA" && e.BitLen() >= 2 && e.BitLen() <= 31:
+		return &rsa.PublicKey{N: number(field("n")), E: int(e.Int64())}
+	case kty == "OKP" && crv == "Ed25519":
+		return ed25519.PublicKey(field("x"))
+	case kty == "EC" && curve != nil && len(field("x")) == coordinateSize(curve):
+		if key, err := ecdsa.ParseUncompressedPublicKey(curve, slices.Concat([]byte{4}, field("x"), field("y"))); err == nil {
 			return key
 		}
 	}

@@ -9,7 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/url"
+	"strings"
 	"time"
 
 	"praetor/internal/network"
@@ -35,13 +38,30 @@ var ErrRefused = errors.New("the bearer token is not valid")
 
 func refused(why string) error { return fmt.Errorf("%w: %s", ErrRefused, why) }
 
-// New checks a configuration and returns its method. It makes no request
-// itself; the method reaches its issuer over n.
+// configured is a Method whose fields are those of a Config.
+type configured interface {
+	Method
+	prepare(network.Network) error
+	mistake() error // what Check rejects although New accepts it
+}
+
+// New returns the method of a configuration. It makes no request itself; the method
+// reaches its issuer over n. It accepts some configurations that [Check] rejects, because
+// they may be stored: it caps their leeways, and does not use their weak keys.
 func New(n network.Network, kind string, config []byte) (Method, error) {
-	var m interface {
-		Method
-		prepare(network.Network) error
+	return parse(n, kind, config)
+}
+
+// Check returns an error if a configuration cannot work as it is written.
+func Check(kind string, config []byte) error {
+	m, err := parse(nil, kind, config)
+	if err != nil {
+		return err
 	}
+	return m.mistake()
+}
+
+func parse(n network.Network, kind string, config []byte) (m configured, err error) {
 	switch kind {
 	case "jwt":
 		m = new(jwt)
@@ -62,6 +82,7 @@ func New(n network.Network, kind string, config []byte) (Method, error) {
 const (
 	fetchTimeout = 10 * time.Second
 	maxFetched   = 1 << 20 // bytes
+	maxRedirects = 10
 )
 
 // newClient returns a client that trusts the CAs in a PEM text, or with "" those of the system.
@@ -72,19 +93,64 @@ func newClient(n network.Network, ca string) (*http.Client, error) {
 			return nil, errors.New("Config: the CA certificate is not in PEM form")
 		}
 	}
-	return &http.Client{Timeout: fetchTimeout,
-		Transport: &http.Transport{DialContext: n.DialContext, TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}, nil
+	dial := func(ctx context.Context, kind, address string) (net.Conn, error) {
+		return n.DialContext(ctx, kind, address)
+	}
+	return &http.Client{Timeout: fetchTimeout, CheckRedirect: checkRedirect,
+		Transport: &http.Transport{DialContext: dial, TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}}, nil
 }
 
-// fetch makes a request and decodes its answer.
+var errDowngrade = errors.New("an https URL leads to one without TLS")
+
+func isHTTPS(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") }
+
+func checkRedirect(req *http.Request, via []*http.Request) error {
+	switch {
+	case len(via) >= maxRedirects:
+		return errors.New("too many redirects")
+	case via[0].URL.Scheme == "https" && req.URL.Scheme != "https":
+		return errDowngrade
+	}
+	return nil
+}
+
+func checkURL(field, text string) error {
+	if u, err := url.Parse(text); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return fmt.Errorf("Config: %s is not an http or https URL", field)
+	}
+	return nil
+}
+
+func newRequest(ctx context.Context, method, url string, body []byte) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
+	return req, withoutURL(err)
+}
+
+// withoutURL removes the URL from an error of net/http. It may hold a secret, and
+// whoever tries to log in sees the error.
+func withoutURL(err error) error {
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return e.Err
+	}
+	return err
+}
+
+// statusError is the status of a response that is not a success.
+type statusError int
+
+func (e statusError) Error() string { return fmt.Sprintf("status %d", int(e)) }
+
+// fetch makes a request and decodes its response.
 func fetch(c *http.Client, req *http.Request, answer any) error {
 	resp, err := c.Do(req)
+	if err == nil {
+		defer resp.Body.Close()
+		if err = statusError(resp.StatusCode); resp.StatusCode/100 == 2 {
+			err = json.NewDecoder(io.LimitReader(resp.Body, maxFetched)).Decode(answer)
+		}
+	}
 	if err != nil {
-		return err
+		return fmt.Errorf("request to %s: %w", req.URL.Host, withoutURL(err))
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("%s answers %s", req.URL.Redacted(), resp.Status)
-	}
-	return json.NewDecoder(io.LimitReader(resp.Body, maxFetched)).Decode(answer)
+	return nil
 }

@@ -74,7 +74,7 @@ func TestOnlyAValidJWTIsTaken(t *testing.T) {
 		sign(stranger, "EdDSA", good): "none of the keys", sign(edKey, "RS256", good): "none of the keys",
 		sign(nil, "none", good): "algorithm", sign(edKey, "HS256", good): "algorithm", "a.b": "no signed JWT",
 		with("2000100", "1999900"): "expired", with(`"exp"`, `"x"`): "expired", with(`"exp"`, `"nbf"`): "not come yet",
-		with(`"ci"`, `["ci"]`): "issuer", with("praetor", "vault"): "audience", with(`"aud"`, `"x"`): "audience",
+		with(`"ci"`, `"cd"`): "issuer", with("praetor", "vault"): "audience", with(`"aud"`, `"x"`): "audience",
 	} {
 		if _, err := m.Verify(t.Context(), bearer, now); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), why) {
 			t.Errorf("want %q: %v", why, err)
@@ -95,7 +95,7 @@ func TestKeysComeFromTheIssuerOnce(t *testing.T) {
 			fmt.Fprintf(w, `{"jwks_uri": "https://%s/keys"}`, r.Host)
 			return
 		}
-		fmt.Fprintf(w, `{"keys": [{"kty": "oct"}, {"kty": "RSA", "n": %q, "e": "AQAB"}, {"crv": "P-256", "x": %q, "y": %q}, {"crv": "Ed25519", "x": %q}]}`,
+		fmt.Fprintf(w, `{"keys": [{"kty": "oct"}, {"kty": "RSA", "n": %q, "e": "AQAB"}, {"kty": "EC", "crv": "P-256", "x": %q, "y": %q}, {"kty": "OKP", "crv": "Ed25519", "x": %q}]}`,
 			pack(rsaKey.N.Bytes()), pack(point[1:33]), pack(point[33:]), pack(edKey[32:]))
 	}))
 	m := method(t, "jwt", `{"OIDCDiscoveryURL": %q, "OIDCDiscoveryCACert": %q}`, issuer.URL, caOf(issuer))

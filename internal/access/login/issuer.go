@@ -1,0 +1,163 @@
+package login
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+// The bounds of the cache of an issuer's keys. Ages count from the start of a fetch.
+const (
+	refreshAfter = 10 * time.Second // a login with a cached key fetches again after this
+	minFetchGap  = time.Second      // any other login after this: anybody may try one, and must not flood the issuer
+	refreshWait  = 3 * time.Second  // how long a fetch delays logins with a cached key
+	maxCacheAge  = time.Hour        // how long keys and a discovery document outlast failing fetches
+)
+
+// issuer fetches and caches the keys that an issuer publishes. At most one fetch runs at a time.
+type issuer struct {
+	client             *http.Client
+	name, discoveryURL string
+
+	// Only the running fetch uses these.
+	keysURL    string
+	discovered time.Time
+
+	mu      sync.Mutex
+	keys    keySet // of the last fetch that succeeded
+	fetched time.Time
+	last    *attempt // nil before the first
+}
+
+// An attempt is one fetch.
+type attempt struct {
+	begun time.Time
+	done  chan struct{}
+	slow  <-chan struct{} // closed when it is done, or after refreshWait
+	err   error           // valid once it is done
+}
+
+func (a *attempt) finished() bool {
+	select {
+	case <-a.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// verify returns nil if one of the issuer's keys has signed t.
+func (s *issuer) verify(ctx context.Context, t signedToken, now time.Time) error {
+	keys, age := s.cached(now)
+	known := keys.signed(t)
+	if known && age < refreshAfter {
+		return nil
+	}
+	gap := minFetchGap
+	if known {
+		gap = refreshAfter
+	}
+	a := s.refresh(ctx, now, gap)
+	var wait <-chan struct{} = a.done
+	if known {
+		wait = a.slow
+	}
+	select {
+	case <-wait:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	switch keys, _ = s.cached(now); {
+	case keys.signed(t):
+		return nil
+	case a.finished() && a.err != nil:
+		return fmt.Errorf("get the issuer's keys: %w", a.err)
+	}
+	return errSignature
+}
+
+// cached returns the keys that may still be used, and their age.
+func (s *issuer) cached(now time.Time) (keySet, time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	age := now.Sub(s.fetched)
+	if age >= maxCacheAge {
+		return nil, age
+	}
+	return s.keys, age
+}
+
+// refresh starts a fetch, unless one is running or has begun within gap. It returns the latest.
+func (s *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration) *attempt {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if a := s.last; a != nil && (!a.finished() || now.Sub(a.begun) < gap) {
+		return a
+	}
+	ctx = context.WithoutCancel(ctx) // other logins wait for it too
+	slow, cancel := context.WithTimeout(ctx, refreshWait)
+	a := &attempt{begun: now, done: make(chan struct{}), slow: slow.Done()}
+	s.last = a
+	go func() {
+		defer cancel()
+		defer close(a.done)
+		keys, err := s.fetchKeys(ctx, now)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if a.err = err; err == nil {
+			s.keys, s.fetched = keys, now
+		}
+	}()
+	return a
+}
+
+// fetchKeys returns the published keys. A set without a usable key is no error:
+// the issuer has withdrawn them all.
+func (s *issuer) fetchKeys(ctx context.Context, now time.Time) (keySet, error) {
+	if s.discoveryURL != "" {
+		if url, err := s.discover(ctx); err == nil {
+			s.keysURL, s.discovered = url, now
+		} else if now.Sub(s.discovered) >= maxCacheAge {
+			return nil, err
+		}
+	}
+	set, err := s.get(ctx, s.keysURL)
+	if err != nil {
+		return nil, err
+	}
+	list, ok := set["keys"].([]any)
+	if !ok {
+		return nil, errors.New(`the response is not a JWK Set: it has no list "keys"`)
+	}
+	return parseJWKs(list), nil
+}
+
+// discover returns the URL of the keys, by OpenID Connect Discovery.
+func (s *issuer) discover(ctx context.Context) (string, error) {
+	base := strings.TrimSuffix(s.discoveryURL, "/")
+	doc, err := s.get(ctx, base+"/.well-known/openid-configuration")
+	url, _ := doc["jwks_uri"].(string)
+	switch name := doc["issuer"]; {
+	case err != nil:
+		return "", err
+	case name != nil && name != s.name && name != base && name != base+"/":
+		return "", errors.New("the discovery document is of another issuer")
+	case url == "":
+		return "", errors.New("the discovery document has no jwks_uri")
+	case isHTTPS(base) && !isHTTPS(url):
+		return "", errDowngrade
+	}
+	return url, nil
+}
+
+func (s *issuer) get(ctx context.Context, url string) (o object, err error) {
+	req, err := newRequest(ctx, http.MethodGet, url, nil)
+	if err == nil {
+		err = fetch(s.client, req, &o)
+	}
+	return o, err
+}

@@ -1,0 +1,191 @@
+package login
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// fakeIssuer is the transport of a method. It has a body for each path, and fails for the others.
+type fakeIssuer struct {
+	bodies   sync.Map
+	hangs    bool
+	requests int
+	t        *testing.T
+	method   Method
+}
+
+const discovery = "/.well-known/openid-configuration"
+
+func (f *fakeIssuer) RoundTrip(r *http.Request) (*http.Response, error) {
+	if f.requests++; f.hangs {
+		<-r.Context().Done()
+	}
+	body, ok := f.bodies.Load(r.URL.Path)
+	if !ok || f.hangs {
+		return nil, errors.New("down")
+	}
+	w := httptest.NewRecorder()
+	fmt.Fprint(w, body)
+	return w.Result(), nil
+}
+
+func keyOf(kid string) ed25519.PrivateKey {
+	return ed25519.NewKeyFromSeed(bytes.Repeat([]byte(kid), 32))
+}
+
+func jwkOf(kid, more string) string {
+	return fmt.Sprintf(`{"kty":"OKP","crv":"Ed25519","kid":%q,"x":%q%s}`, kid, pack(keyOf(kid)[32:]), more)
+}
+
+func (f *fakeIssuer) publish(keys ...string) {
+	f.bodies.Store("/keys", `{"keys":[`+strings.Join(keys, ",")+`]}`)
+}
+
+func (f *fakeIssuer) login(kid string) error {
+	bearer := signHeader(keyOf(kid), `{"alg":"EdDSA","kid":"`+kid+`"}`, `{"exp":4102444800,"iss":"https://issuer.test"}`)
+	_, err := f.method.Verify(f.t.Context(), bearer, time.Now())
+	return err
+}
+
+// after lets virtual time pass, and checks whether a JWT of a key logs in.
+func (f *fakeIssuer) after(d time.Duration, kid string, want bool) {
+	f.t.Helper()
+	<-time.After(d)
+	if err := f.login(kid); (err == nil) != want {
+		f.t.Errorf("key %s: want a login: %v, got %v", kid, want, err)
+	}
+}
+
+const (
+	byURL       = `{"JWKSURL": "https://issuer.test/keys?token=SECRET"}`
+	byDiscovery = `{"OIDCDiscoveryURL": "https://issuer.test"}`
+)
+
+func withIssuer(t *testing.T, config string, test func(*fakeIssuer)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeIssuer{t: t, method: method(t, "jwt", "%s", config)}
+		f.method.(*jwt).issuer.client.Transport = f
+		f.bodies.Store(discovery, `{"issuer": "https://issuer.test", "jwks_uri": "https://issuer.test/keys"}`)
+		f.publish(jwkOf("1", ""))
+		test(f)
+		<-time.After(2 * fetchTimeout)
+	})
+}
+
+func TestKeysOutlastAnOutageForAnHour(t *testing.T) {
+	for _, broken := range []string{"", "<html>", `{"error": "x"}`, `{"keys": null}`} {
+		withIssuer(t, byURL, func(f *fakeIssuer) {
+			f.after(0, "1", true)
+			if f.bodies.Store("/keys", broken); broken == "" {
+				f.bodies.Clear()
+			}
+			f.after(time.Hour-time.Second, "1", true)
+			f.after(time.Second, "1", false)
+			if err := f.login("1"); errors.Is(err, ErrRefused) || strings.Contains(fmt.Sprint(err), "SECRET") {
+				f.t.Error(err)
+			}
+			f.publish(jwkOf("1", ""))
+			f.after(time.Second, "1", true)
+		})
+	}
+}
+
+func TestADiscoveryDocumentOutlastsAnOutageForAnHour(t *testing.T) {
+	withIssuer(t, byDiscovery, func(f *fakeIssuer) {
+		f.after(0, "1", true)
+		f.bodies.Delete(discovery)
+		f.publish(jwkOf("2", ""))
+		f.after(time.Hour-time.Second, "2", true)
+		f.publish(jwkOf("3", ""))
+		f.after(time.Second, "3", false)
+	})
+}
+
+func TestDiscoveryKeepsTheIssuerAndTLS(t *testing.T) {
+	for _, doc := range []string{`{"jwks_uri": "http://issuer.test/keys"}`, `{"issuer": "https://other.test", "jwks_uri": "https://issuer.test/keys"}`} {
+		withIssuer(t, byDiscovery, func(f *fakeIssuer) {
+			f.bodies.Store(discovery, doc)
+			f.after(0, "1", false)
+		})
+	}
+}
+
+func TestAWithdrawnKeyStopsWorkingWithinTenSeconds(t *testing.T) {
+	for _, rest := range []string{"", jwkOf("2", "")} {
+		withIssuer(t, byURL, func(f *fakeIssuer) {
+			f.after(0, "1", true)
+			f.publish(rest)
+			f.after(10*time.Second, "1", false)
+		})
+	}
+}
+
+func TestAnUnknownKeyIsFetchedOnceASecond(t *testing.T) {
+	withIssuer(t, byURL, func(f *fakeIssuer) {
+		f.after(0, "1", true)
+		f.publish(jwkOf("1", ""), jwkOf("2", ""))
+		f.after(time.Second, "2", true)
+		var all sync.WaitGroup
+		for i := range 50 {
+			all.Go(func() { f.after(time.Duration(i)*50*time.Millisecond, "3", false) })
+		}
+		if all.Wait(); f.requests != 4 {
+			f.t.Errorf("%d requests in 3.5 seconds", f.requests)
+		}
+	})
+}
+
+func TestAHangingIssuerDelaysAKnownKeyForThreeSeconds(t *testing.T) {
+	withIssuer(t, byURL, func(f *fakeIssuer) {
+		f.after(0, "1", true)
+		f.hangs = true
+		begun := <-time.After(time.Minute)
+		f.after(0, "1", true)
+		if f.after(0, "1", true); time.Since(begun) != 3*time.Second {
+			f.t.Errorf("two logins took %v", time.Since(begun))
+		}
+	})
+}
+
+// Reference: RFC 7517, sections 4 and 5.
+func TestAJWKLimitsItsUse(t *testing.T) {
+	for more, want := range map[string]bool{
+		`,"use":"sig","key_ops":["verify"],"alg":"EdDSA","other":1`: true,
+		`,"use":"enc"`: false, `,"use":"other"`: false, `,"key_ops":["sign"]`: false, `,"key_ops":[]`: false, `,"key_ops":"verify"`: false,
+		`,"alg":"ES256"`: false, `,"kid":"2"`: false, `,"kty":"EC"`: false, `,"d":"AA"`: false,
+	} {
+		withIssuer(t, byURL, func(f *fakeIssuer) {
+			f.publish(`7`, `null`, `{"kty":"RSA","n":5,"e":"AQAB"}`, `{"kty":"oct","k":"AA"}`, `{"kty":"EC","crv":"P-256"}`, jwkOf("1", more), jwkOf("2", ""))
+			if err := f.login("1"); (err == nil) != want {
+				f.t.Errorf("%s: %v", more, err)
+			}
+			f.after(0, "2", true)
+		})
+	}
+}
+
+func TestAnAnnotationNamesAServiceAccount(t *testing.T) {
+	for status, want := range map[int]string{200: "billing", 403: "web", 404: "", 500: ""} {
+		cluster := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/api/v1/namespaces/shop/serviceaccounts/web" {
+				w.WriteHeader(status)
+				fmt.Fprint(w, `{"metadata": {"annotations": {"consul.hashicorp.com/service-name": "billing"}}}`)
+				return
+			}
+			fmt.Fprint(w, `{"status": {"authenticated": true, "user": {"username": "system:serviceaccount:shop:web"}}}`)
+		}))
+		c, err := method(t, "kubernetes", `{"Host": %q, "ServiceAccountJWT": "reviewer"}`, cluster.URL).Verify(t.Context(), "pod", now)
+		if cluster.Close(); c.Values["serviceaccount.name"] != want || (err != nil) != (want == "") {
+			t.Errorf("status %d: %v, %v", status, c, err)
+		}
+	}
+}

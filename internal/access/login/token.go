@@ -1,0 +1,145 @@
+package login
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// object is a JSON object. Unlike a struct, it matches names exactly (RFC 7515, 5.3).
+// Its numbers are json.Number.
+type object = map[string]any
+
+// signedToken is a JWS in compact serialization whose signature is not verified yet.
+type signedToken struct {
+	alg, kid                  string
+	input, payload, signature []byte
+}
+
+// parseToken follows RFC 7515, 5.2. It ignores keys and key URLs in the header,
+// because the sender chooses them.
+func parseToken(bearer string) (t signedToken, err error) {
+	parts := strings.Split(bearer, ".")
+	if len(parts) != 3 {
+		return t, refused("it is no signed JWT")
+	}
+	header := parseObject(unpack(parts[0]))
+	if header == nil {
+		return t, refused("it is no signed JWT: its header is not a JSON object with unique names")
+	}
+	if err := checkTypes(header, "header", headerTypes); err != nil {
+		return t, err
+	}
+	if _, ok := header["crit"]; ok {
+		return t, refused("it needs an extension (crit), and none is supported")
+	}
+	t.alg, _ = header["alg"].(string)
+	t.kid, _ = header["kid"].(string)
+	t.input, t.payload, t.signature = []byte(parts[0]+"."+parts[1]), unpack(parts[1]), unpack(parts[2])
+	return t, nil
+}
+
+// A member is a registered name and the type that its value must have.
+type member struct {
+	name  string
+	valid func(any) bool
+}
+
+var (
+	// RFC 7515, 4.1.
+	headerTypes = []member{
+		{"alg", is[string]}, {"jku", is[string]}, {"jwk", is[object]}, {"kid", is[string]}, {"x5u", is[string]},
+		{"x5c", isStrings}, {"x5t", is[string]}, {"x5t#S256", is[string]}, {"typ", is[string]}, {"cty", is[string]},
+	}
+	// RFC 7519, 4.1.
+	claimTypes = []member{
+		{"iss", is[string]}, {"sub", is[string]}, {"aud", func(v any) bool { return is[string](v) || isStrings(v) }},
+		{"exp", isDate}, {"nbf", isDate}, {"iat", isDate}, {"jti", is[string]},
+	}
+	// RFC 7517, 4.
+	keyTypes = []member{{"use", is[string]}, {"key_ops", isStrings}, {"alg", is[string]}, {"kid", is[string]}}
+)
+
+func checkTypes(o object, what string, members []member) error {
+	for _, m := range members {
+		if v, ok := o[m.name]; ok && !m.valid(v) {
+			return wrongType(what, m.name)
+		}
+	}
+	return nil
+}
+
+func wrongType(what, name string) error {
+	return refused(fmt.Sprintf("the %s %q has the wrong type", what, name))
+}
+
+func is[T any](v any) bool {
+	_, ok := v.(T)
+	return ok
+}
+
+func isStrings(v any) bool {
+	list, ok := v.([]any)
+	return ok && !slices.ContainsFunc(list, func(item any) bool { return !is[string](item) })
+}
+
+func isDate(v any) bool {
+	_, ok := date(v)
+	return ok
+}
+
+// date returns a NumericDate: seconds since 1970, possibly with a fraction.
+func date(v any) (float64, bool) {
+	n, _ := v.(json.Number)
+	f, err := n.Float64()
+	return f, err == nil
+}
+
+// unpack decodes base64url without padding or line breaks. It returns nil for anything else.
+func unpack(text string) []byte {
+	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
+	if err != nil || strings.ContainsAny(text, "\r\n") {
+		return nil
+	}
+	return b
+}
+
+// parseObject returns nil unless text is one JSON object in UTF-8 in which no object
+// repeats a name. With a repeated name, the issuer may have checked the other value.
+func parseObject(text []byte) (o object) {
+	decoder := func() *json.Decoder {
+		d := json.NewDecoder(bytes.NewReader(text))
+		d.UseNumber()
+		return d
+	}
+	if !utf8.Valid(text) || !json.Valid(text) || !uniqueNames(decoder()) || decoder().Decode(&o) != nil {
+		return nil
+	}
+	return o
+}
+
+// uniqueNames consumes one value of valid JSON.
+func uniqueNames(d *json.Decoder) bool {
+	open, err := d.Token()
+	if !is[json.Delim](open) {
+		return err == nil
+	}
+	for seen := map[json.Token]bool{}; d.More(); {
+		if open == json.Delim('{') {
+			name, err := d.Token()
+			if err != nil || seen[name] {
+				return false
+			}
+			seen[name] = true
+		}
+		if !uniqueNames(d) {
+			return false
+		}
+	}
+	_, err = d.Token()
+	return err == nil
+}
