@@ -2,9 +2,11 @@ package consul
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
+	"praetor/internal/access/login"
 	"praetor/internal/acl"
 )
 
@@ -24,7 +26,31 @@ func (r *reader) readACL() {
 	}
 	if len(acl.All[*acl.Token](r.state.ACL, nil)) > 1 { // the bootstrap is used up
 		r.state.ACL.Bootstrap = r.index
+		r.chooseFirst()
 	}
+}
+
+// chooseFirst names the token that servers with -secure write to management.token. Consul
+// does not record its first token, so this is the oldest management token that does not
+// expire, a global one if possible.
+func (r *reader) chooseFirst() {
+	s := r.state.ACL
+	manages := func(l acl.Link) bool { return l.ID == acl.ManagementID }
+	roleManages := func(l acl.Link) bool {
+		role := acl.Get[*acl.Role](s, l.ID, nil)
+		return role != nil && slices.ContainsFunc(role.Policies, manages)
+	}
+	tokens := slices.DeleteFunc(acl.All[*acl.Token](s, nil), func(t *acl.Token) bool {
+		return t.AccessorID == acl.AnonymousID || !t.ExpirationTime.IsZero() ||
+			!slices.ContainsFunc(t.Policies, manages) && !slices.ContainsFunc(t.Roles, roleManages)
+	})
+	if len(tokens) == 0 {
+		r.note("", "ACL tokens include no management token that does not expire: a new one needs the bootstrap reset file")
+		return
+	}
+	slices.SortStableFunc(tokens, func(a, b *acl.Token) int { return a.CreateTime.Compare(b.CreateTime) })
+	global := slices.IndexFunc(tokens, func(t *acl.Token) bool { return !t.Local })
+	s.First = tokens[max(global, 0)].AccessorID
 }
 
 // keep stores a row. It reports whether the row is valid here.
@@ -72,11 +98,15 @@ func (r *reader) readMethod(f fields) {
 	if ttl := f.duration("MaxTokenTTL"); ttl > 0 {
 		m.MaxTokenTTL = ttl.String()
 	}
+	login.FromConsul(f.inner("Config"))
 	if f.into(m); m.Type != "jwt" && m.Type != "kubernetes" {
 		r.note(m.Name, "ACL auth method left out: only the types jwt and kubernetes are here")
 		return
 	}
-	r.keep(acl.OpCreate, m)
+	// It stays even if it cannot work, for the sake of its binding rules and tokens.
+	if err := login.Check(m.Type, m.Config); r.keep(acl.OpCreate, m) && err != nil {
+		r.note(m.Name, "ACL auth method does not work as in Consul until it is updated: %v", err)
+	}
 }
 
 func (r *reader) readBinding(f fields) {

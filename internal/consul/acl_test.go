@@ -35,7 +35,7 @@ func TestTokensAreThoseThatConsulListed(t *testing.T) {
 	if d := cmp.Diff(want.Roles, acl.All[*acl.Role](s.ACL, nil), same); d != "" {
 		t.Error(d)
 	}
-	if s.ACL.Bootstrap == 0 || len(acl.All[*acl.BindingRule](s.ACL, nil)) != 1 {
-		t.Errorf("anybody can bootstrap, or the binding rule is lost: %v", s.Notes)
+	if s.ACL.Bootstrap == 0 || s.ACL.First == "" || len(acl.All[*acl.BindingRule](s.ACL, nil)) != 1 {
+		t.Errorf("anybody can bootstrap, there is no first token, or the binding rule is lost: %v", s.Notes)
 	}
 }
