@@ -23,6 +23,9 @@ func (g *Guard) Run(ctx context.Context) {
 	var copying sync.WaitGroup
 	defer copying.Wait()
 	if g.Secondary() {
+		if err := g.markSecondary(); err != nil {
+			g.Log.Error("acl: cannot record that this datacenter is a secondary; set acl.tokens.initial_management before promoting it", "error", err)
+		}
 		copying.Go(func() { g.replicate(ctx) })
 	}
 	for reported := ""; pause(ctx, dutyInterval); {
@@ -131,10 +134,44 @@ func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 		return nil, err
 	}
 	s := g.Store.View().ACL
-	if index := s.ResetIndex(); index > 0 && !g.takeReset(resetFile, index) {
-		return nil, s.NoBootstrap() // anybody may ask, so a refusal stays out of the log
+	if index := g.resetIndex(s); index > 0 && !g.takeReset(resetFile, index) {
+		return nil, acl.NoBootstrap(index) // anybody may ask, so a refusal stays out of the log
 	}
 	return g.bootstrap(ctx, t, s.Bootstrap)
+}
+
+// resetIndex returns the number that the reset file must have, or 0 if anybody may bootstrap.
+// A promoted secondary that never replicated has no index of its own, but it was protected
+// by the primary's tokens, and may have local ones.
+func (g *Guard) resetIndex(s *acl.State) uint64 {
+	if s.ResetIndex() == 0 && (g.wasSecondary() || len(acl.All[*acl.Token](s, nil)) > 1) { // one is the anonymous token
+		return 1
+	}
+	return s.ResetIndex()
+}
+
+// secondaryFile is an empty file in the data directory of a server that has run in a
+// secondary datacenter. The log cannot tell: without replication nothing is written to it.
+const secondaryFile = "acl-secondary"
+
+func (g *Guard) markSecondary() error {
+	path := filepath.Join(g.Dir, secondaryFile)
+	if _, err := os.Stat(path); err == nil || g.Dir == "" {
+		return nil
+	}
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		return err
+	}
+	if dir, err := os.Open(g.Dir); err == nil {
+		_ = dir.Sync() // not every system can sync a directory
+		return dir.Close()
+	}
+	return nil
+}
+
+func (g *Guard) wasSecondary() bool {
+	_, err := os.Stat(filepath.Join(g.Dir, secondaryFile))
+	return g.Dir != "" && !errors.Is(err, os.ErrNotExist)
 }
 
 // takeReset removes a file from the data directory, and reports whether it held the

@@ -59,9 +59,15 @@ type Tokens struct {
 	configured, set Secrets
 }
 
-// Restore takes what Keep was last given.
+// Restore takes what Keep was last given. Anything else is an error: a token that is
+// lost would be replaced by the configured or the default one.
 func (t *Tokens) Restore(kept []byte) error {
-	if json.Unmarshal(kept, &t.set) != nil { // its error may quote a secret
+	var found map[Purpose]*string
+	intact := json.Unmarshal(kept, &found) == nil && found != nil
+	for _, secret := range found { // unordered: all must pass
+		intact = intact && secret != nil && CheckSecret(*secret) == nil && *secret == strings.TrimSpace(*secret)
+	}
+	if !intact || json.Unmarshal(kept, &t.set) != nil { // its error may quote a secret
 		return errors.New("it is not a JSON object of tokens")
 	}
 	return nil
@@ -96,6 +102,7 @@ func (t *Tokens) change(edit func(set Secrets)) error {
 	if t.Keep != nil && !same {
 		text, _ := json.Marshal(set) // strings always can
 		if err := t.Keep(text); err != nil {
+			t.configured = configured // so that the next reload sees the change again
 			return fmt.Errorf("keep the agent's tokens: %w", err)
 		}
 	}

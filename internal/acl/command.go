@@ -106,7 +106,7 @@ func (s *State) Apply(index uint64, c Command) (next *State, n Notifier, err err
 		err = t.copy(c)
 	case OpBootstrap:
 		if c.After != s.Bootstrap {
-			return nil, nil, s.NoBootstrap()
+			return nil, nil, NoBootstrap(s.ResetIndex())
 		}
 		t.Bootstrap, t.First = index, c.Put[0].Row.id()
 		fallthrough
@@ -120,8 +120,8 @@ func (s *State) Apply(index uint64, c Command) (next *State, n Notifier, err err
 }
 
 // NoBootstrap is the error of a second bootstrap. Tools read its number.
-func (s *State) NoBootstrap() error {
-	return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", ErrDenied, s.ResetIndex())
+func NoBootstrap(resetIndex uint64) error {
+	return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", ErrDenied, resetIndex)
 }
 
 // ResetIndex returns the number that allows another bootstrap, or 0 if anybody may

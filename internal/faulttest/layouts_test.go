@@ -28,6 +28,7 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"copied datacenter", two, 1, copyDatacenter},
 		{"rebuilt datacenter", two, 1, rebuildDatacenter},
 		{"rebuilt datacenter with ACLs and TLS", secure, 1, rebuildDatacenter},
+		{"promoted without a copy", secure, 1, promoteWithoutCopy},
 		{"one server restarts", three, 3, restartAlone},
 		{"one server restarts with ACLs", five, 1, restartAlone},
 		{"no read before catching up", three, 1, readEverythingTooEarly},
