@@ -32,3 +32,17 @@ func TestTheTokenFileBeatsTheVariable(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmptyTokenSourceIsAnError(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(file, []byte("\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("CONSUL_HTTP_TOKEN", "management")
+	t.Setenv("CONSUL_HTTP_TOKEN_FILE", file)
+	for _, token := range []string{"", " "} {
+		if _, err := client.New(client.Config{Token: token}); err == nil {
+			t.Errorf("the token %q and an empty file are accepted", token)
+		}
+	}
+}

@@ -59,7 +59,7 @@ type Client struct {
 }
 
 // New returns a client. It does not connect yet. It returns an error if the
-// address is invalid or the token file cannot be read.
+// address is invalid or the token file is empty or cannot be read.
 func New(cfg Config) (*Client, error) {
 	base, socket, err := parseAddress(cmp.Or(cfg.Address, os.Getenv("CONSUL_HTTP_ADDR"), DefaultAddress))
 	if err != nil {
@@ -151,12 +151,14 @@ func parseAddress(addr string) (base *url.URL, socket string, err error) {
 // the user and password in $CONSUL_HTTP_AUTH for a proxy in front of the agent.
 func credentials(token string) (http.Header, error) {
 	h := http.Header{}
+	if token != "" && strings.TrimSpace(token) == "" { // the agent would use its default token
+		return nil, errors.New("the token is only white space")
+	}
 	if name := os.Getenv("CONSUL_HTTP_TOKEN_FILE"); token == "" && name != "" {
-		b, err := textfile.Read(name)
-		if err != nil {
+		var err error
+		if token, err = textfile.ReadSecret(name); err != nil {
 			return nil, fmt.Errorf("token file: %w", err)
 		}
-		token = strings.TrimSpace(string(b))
 	}
 	if token = cmp.Or(token, os.Getenv("CONSUL_HTTP_TOKEN")); token != "" {
 		h.Set("X-Consul-Token", token)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"praetor/api"
 	"praetor/api/client"
+	"praetor/internal/textfile"
 )
 
 // aclCommands returns the commands of access control.
@@ -58,15 +58,13 @@ func bootstrapSecret(c *invocation) (string, error) {
 	return readSecret(c, "@"+strings.TrimPrefix(c.args[0], "@"))
 }
 
-// readSecret is readData for a secret. A file without one is an error, because
-// the command that was to write it has probably failed.
+// readSecret is readData for a secret. An empty file or input is an error; an empty argument is not.
 func readSecret(c *invocation, arg string) (string, error) {
 	b, err := readData(arg, c.stdin)
-	secret := strings.TrimSpace(string(b))
-	if err == nil && secret == "" && arg != "" {
-		err = errors.New("the file or input with the secret is empty")
+	if err != nil || arg == "" {
+		return "", err
 	}
-	return secret, err
+	return textfile.Secret(b)
 }
 
 var aclSetAgentTokenCommand = command{

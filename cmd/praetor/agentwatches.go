@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -74,9 +75,18 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 		log.Error("agent: a watch does not run", "error", err)
 		return
 	}
+	denied := "" // the last rejection that was logged
 	for s, err := range o.states(ctx, read) {
 		var output beginning
-		switch {
+		if err == nil && denied != "" {
+			denied = ""
+			log.Info("agent: a watch that was denied can read again")
+		}
+		switch e, _ := errors.AsType[*client.Error](err); {
+		case e != nil && e.Status == http.StatusForbidden && e.Message != denied:
+			denied = e.Message
+			log.Warn("agent: a watch is denied, and does not fire until its token may read", "error", err)
+			continue
 		case err != nil:
 			log.Debug("agent: a watch cannot read, and tries again", "error", err)
 			continue

@@ -76,10 +76,10 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 		if err := conn.oneNamespace(cmd.name); err != nil {
 			return cmd.fail(usageError(err.Error()), conn, s)
 		}
-		if in.tokenOrigin, err = conn.findToken(); err != nil {
+		if in.tokenOrigin, err = conn.findToken(fs); err != nil {
 			return cmd.fail(usageError(err.Error()), conn, s)
 		}
-		if in.client, err = conn.dial(); err != nil {
+		if in.client, err = conn.dial(fs); err != nil {
 			return cmd.fail(usageError(err.Error()), conn, s)
 		}
 		conn.address = in.client.Address()

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -216,7 +217,7 @@ func TestTheOldRPCAddressStandsForAnHTTPAddress(t *testing.T) {
 	} {
 		t.Setenv("CONSUL_HTTP_ADDR", "")
 		c := connection{address: test.http, rpcAddress: test.rpc}
-		cl, err := c.dial()
+		cl, err := c.dial(new(flag.FlagSet))
 		switch {
 		case test.want == "" && err == nil:
 			t.Errorf("%q, %q: got %s, want an error", test.http, test.rpc, cl.Address())

@@ -65,32 +65,53 @@ func (c *connection) oneNamespace(command string) error {
 	return fmt.Errorf("there are no namespaces here, so nothing is in %q: leave -namespace and $CONSUL_NAMESPACE out", c.namespace)
 }
 
+// anonymousSecret selects the anonymous token. A request without any token would get
+// the agent's default token.
+const anonymousSecret = "anonymous"
+
 // findToken sets the token, and returns where it comes from. As in Consul, an
-// option beats a variable, and then a file beats a value.
-func (c *connection) findToken() (origin string, err error) {
+// option beats a variable, then a file beats a value, and an empty variable is unset.
+//
+// A source that is named but empty never falls back to another token, which may be
+// more powerful: an empty file is an error, and so is an empty option if a variable
+// has a token. An empty option alone means the anonymous token, because scripts pass
+// -token="$TOKEN" to clusters without ACLs too.
+func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
+	emptyOption := ""
 	for _, from := range []struct{ origin, file, token string }{
 		{"-token-file", c.tokenFile, ""}, {"-token", "", c.token},
 		{"$CONSUL_HTTP_TOKEN_FILE", os.Getenv("CONSUL_HTTP_TOKEN_FILE"), ""}, {"$CONSUL_HTTP_TOKEN", "", os.Getenv("CONSUL_HTTP_TOKEN")},
 	} {
-		if from.file != "" {
-			b, err := textfile.Read(from.file)
-			if err != nil {
-				return "", fmt.Errorf("%s: %w", from.origin, err)
+		option, isOption := strings.CutPrefix(from.origin, "-")
+		switch c.token = strings.TrimSpace(from.token); {
+		case from.file+c.token == "":
+			if isOption && isGiven(fs, option) {
+				emptyOption = from.origin
 			}
-			from.token = string(b)
+			continue
+		case emptyOption != "" && !isOption:
+			return "", fmt.Errorf("%s is empty: leave it out to use %s", emptyOption, from.origin)
+		case from.file != "":
+			c.token, err = textfile.ReadSecret(from.file)
 		}
-		if c.token = strings.TrimSpace(from.token); strings.ContainsFunc(c.token, unicode.IsControl) {
+		switch {
+		case errors.Is(err, textfile.ErrEmpty) && (fs.Name() == "login" || fs.Name() == "acl bootstrap"):
+			c.token = anonymousSecret // they need no token, and may be about to fill that file
+		case err != nil:
+			return "", fmt.Errorf("%s: %w", from.origin, err)
+		case strings.ContainsFunc(c.token, unicode.IsControl):
 			return "", fmt.Errorf("%s: expected only the SecretID, on one line", from.origin)
 		}
-		if c.token != "" {
-			return from.origin, nil
-		}
+		return from.origin, nil
 	}
-	return "", nil
+	if emptyOption != "" {
+		c.token = anonymousSecret
+	}
+	return emptyOption, nil
 }
 
 // dial returns a client of the agent. It does not connect yet.
-func (c *connection) dial() (*client.Client, error) {
+func (c *connection) dial(fs *flag.FlagSet) (*client.Client, error) {
 	if c.address == "" && c.rpcAddress != "" {
 		host, port, err := net.SplitHostPort(c.rpcAddress)
 		if err != nil {
@@ -102,7 +123,7 @@ func (c *connection) dial() (*client.Client, error) {
 		}
 		c.address = net.JoinHostPort(host, strconv.Itoa(p+rpcDistance))
 	}
-	tls, err := c.tls.config()
+	tls, err := c.tls.config(fs)
 	if err != nil {
 		return nil, err
 	}

@@ -36,21 +36,31 @@ func (f *tlsFiles) register(fs *flag.FlagSet) {
 	fs.StringVar(&f.name, "tls-server-name", "", "")
 }
 
-// config returns what the options say, or nil if nothing is given.
-func (f *tlsFiles) config() (*tls.Config, error) {
-	caFile, caPath := cmp.Or(f.caFile, os.Getenv("CONSUL_CACERT")), cmp.Or(f.caPath, os.Getenv("CONSUL_CAPATH"))
-	cert, key := cmp.Or(f.cert, os.Getenv("CONSUL_CLIENT_CERT")), cmp.Or(f.key, os.Getenv("CONSUL_CLIENT_KEY"))
+// config returns what the options say, or nil if nothing is given. A variable never
+// replaces an option that is given, even an empty one.
+func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
+	caFile, caPath, cert, key := f.caFile, f.caPath, f.cert, f.key
+	caGiven := isGiven(fs, "ca-file") || isGiven(fs, "ca-path")
+	if !caGiven {
+		caFile, caPath = os.Getenv("CONSUL_CACERT"), os.Getenv("CONSUL_CAPATH")
+	}
+	if !isGiven(fs, "client-cert") {
+		cert = os.Getenv("CONSUL_CLIENT_CERT")
+	}
+	if !isGiven(fs, "client-key") {
+		key = os.Getenv("CONSUL_CLIENT_KEY")
+	}
 	c := &tls.Config{ServerName: cmp.Or(f.name, os.Getenv("CONSUL_TLS_SERVER_NAME"))}
 	if verify, err := strconv.ParseBool(os.Getenv("CONSUL_HTTP_SSL_VERIFY")); err == nil {
 		c.InsecureSkipVerify = !verify
 	}
 	switch {
-	case caFile+caPath+cert+key+c.ServerName == "" && !c.InsecureSkipVerify:
+	case caFile+caPath+cert+key+c.ServerName == "" && !caGiven && !c.InsecureSkipVerify:
 		return nil, nil
 	case (cert == "") != (key == ""):
 		return nil, errors.New("-client-cert and -client-key: give both or neither")
 	}
-	if caFile+caPath != "" {
+	if caGiven || caFile+caPath != "" { // an empty option trusts no CA, rather than all of the system
 		cas, err := pki.ReadCAs(caFile, caPath)
 		if err != nil {
 			return nil, fmt.Errorf("certificates to trust: %w", err)

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -168,6 +169,8 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 	}
 	if role == "server" {
 		fmt.Fprintln(c.stdout, "==> WARNING: whoever has this key can act as a server and read all data, tokens too.")
+	} else if i := slices.IndexFunc(o.DNS, o.coversServer); i >= 0 {
+		fmt.Fprintf(c.stderr, "Warning: the name %s makes this a server's certificate: whoever has its key can act as a server and read all data, tokens too\n", o.DNS[i])
 	}
 	if ca.Leaf.NotAfter.Before(cert.Leaf.NotAfter) {
 		fmt.Fprintf(c.stderr, "Warning: the CA expires before the certificate, on %s\n", ca.Leaf.NotAfter.Format(time.DateOnly))
@@ -178,6 +181,12 @@ func (o *certOptions) createCert(c *invocation, role string) error {
 			return err
 		}
 	}
+}
+
+// coversServer reports whether a name is valid for the servers of any datacenter.
+func (o *certOptions) coversServer(name string) bool {
+	first, rest, _ := strings.Cut(strings.ToLower(name), ".")
+	return (first == "server" || first == "*") && strings.HasSuffix(rest, "."+o.domain)
 }
 
 // addUsualNames adds the names that every certificate of a role has.

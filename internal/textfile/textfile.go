@@ -38,6 +38,32 @@ func Read(name string) ([]byte, error) {
 	return b, nil
 }
 
+// ErrEmpty is the error of [Secret] for a text without one.
+var ErrEmpty = errors.New("the file or input with the secret is empty")
+
+// Secret returns a text as [UTF8] does, without the white space around it. An empty
+// one is an error, because the command that was to write it has probably failed.
+func Secret(b []byte) (string, error) {
+	b, err := UTF8(b)
+	if b = bytes.TrimSpace(b); err == nil && len(b) == 0 {
+		err = ErrEmpty
+	}
+	return string(b), err
+}
+
+// ReadSecret returns the [Secret] in a file. An error names the file.
+func ReadSecret(name string) (string, error) {
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return "", err
+	}
+	secret, err := Secret(b)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return secret, nil
+}
+
 func decode(b []byte) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(b, []byte("\xef\xbb\xbf")):
