@@ -16,6 +16,7 @@ import (
 	"praetor/internal/acl"
 	"praetor/internal/network"
 	"praetor/internal/radix"
+	"praetor/internal/redact"
 )
 
 // methodShape hides the secret of an auth method from who may not see secrets.
@@ -24,9 +25,11 @@ func methodShape(c *call, _ *acl.State, stored *acl.AuthMethod) *acl.AuthMethod 
 	if c.seesSecrets() || json.Unmarshal(stored.Config, &config) != nil {
 		return stored
 	}
-	for key := range config {
-		if strings.EqualFold(key, "ServiceAccountJWT") {
+	for key, value := range config {
+		if redact.Name(key) {
 			config[key] = redacted
+		} else if text, ok := value.(string); ok && strings.Contains(text, "://") {
+			config[key] = redact.URL(text)
 		}
 	}
 	m := *stored

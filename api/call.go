@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/redact"
 	"praetor/internal/state"
 	"praetor/internal/wire"
 )
@@ -191,7 +192,7 @@ func fail(w http.ResponseWriter, err error) int {
 	if errors.Is(err, context.Canceled) { // the agent stops: if the client had cancelled, nobody would read this
 		text = stopping
 	}
-	text = shorten(text)
+	text = shorten(redact.Text(text))
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	h.Set("X-Content-Type-Options", "nosniff")

@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"praetor/catalog"
+	"praetor/internal/redact"
 	"praetor/internal/spelling"
 	"praetor/internal/textfile"
 )
@@ -70,7 +71,7 @@ func decodeFields(b []byte, v any, others ...fields) error {
 	}
 	dec := json.NewDecoder(bytes.NewReader(b))
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
-		return fmt.Errorf("expected an object, got %.20s", b)
+		return fmt.Errorf("expected an object, got %.20s", redact.Strict(string(b)))
 	}
 	o := object{reflect.ValueOf(v).Elem(), others}
 	for dec.More() {
@@ -267,7 +268,7 @@ func (d *Duration) UnmarshalJSON(b []byte) error {
 	}
 	parsed, err := time.ParseDuration(s)
 	if err != nil {
-		return fmt.Errorf(`invalid duration %.40s, expected one such as "10s"`, b)
+		return fmt.Errorf(`invalid duration %.40s, expected one such as "10s"`, redact.Strict(string(b)))
 	}
 	*d = Duration(parsed)
 	return nil
@@ -292,7 +293,7 @@ type monitoredFields struct {
 func (m *monitored) UnmarshalJSON(b []byte) error {
 	var given map[string]json.RawMessage
 	if err := json.Unmarshal(b, &given); err != nil {
-		return fmt.Errorf("expected an object, got %.40s", b)
+		return fmt.Errorf("expected an object, got %.40s", redact.Strict(string(b)))
 	}
 	var typed monitoredFields
 	o := object{v: reflect.ValueOf(&typed).Elem()}

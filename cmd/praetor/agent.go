@@ -17,6 +17,7 @@ import (
 	"praetor/internal/agent"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/telemetry"
+	"praetor/internal/redact"
 	"praetor/internal/server"
 )
 
@@ -80,7 +81,7 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		},
 	})
 	if err != nil {
-		fmt.Fprintf(stderr, "praetor agent: %v\n", err)
+		fmt.Fprintf(stderr, "praetor agent: %v\n", redact.Error(err))
 		return exitFailed
 	}
 	defer writePID(cfg.Storage.PIDFile, log)()
@@ -194,9 +195,9 @@ func newLog(c config.Log, stderr io.Writer) (log *slog.Logger, level *slog.Level
 // logHandler writes the lines of the log, one with each call of w.Write.
 func logHandler(w io.Writer, json bool, level slog.Leveler) slog.Handler {
 	if json {
-		return telemetry.NewLogJSON(w, level)
+		return redact.Handler(telemetry.NewLogJSON(w, level))
 	}
-	return slog.NewTextHandler(w, &slog.HandlerOptions{Level: level})
+	return redact.Handler(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level}))
 }
 
 // writePID writes the process ID to a file, if one is configured, and returns a

@@ -4,15 +4,18 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"reflect"
 	"strconv"
 	"sync"
 
 	"praetor/api/client"
 	"praetor/internal/agent/config"
+	"praetor/internal/redact"
 )
 
 // watches runs the watches in an agent's configuration. They ask the agent over
@@ -81,19 +84,44 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 			log.Debug("agent: a watch cannot read, and tries again", "error", err)
 			continue
 		case def.HTTP.URL != "":
-			err = send(ctx, def.HTTP, s)
+			err = withHostOnly(def.HTTP.URL, send(ctx, def.HTTP, s))
 		case def.Shell != "":
 			err = o.handle(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: []string{def.Shell}}, s)
 		default:
 			err = o.handle(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: def.Args}, s)
 		}
-		said := string(output)
+		said := watchSecrets(def).HideTruncated(string(output))
 		if err != nil && ctx.Err() == nil {
 			log.Error("agent: the handler of a watch failed", "error", err, "output", said)
 		} else {
 			log.Debug("agent: the handler of a watch has run", "output", said)
 		}
 	}
+}
+
+// watchSecrets returns the secrets that the command of a watch may print.
+func watchSecrets(def config.Watch) *redact.Secrets {
+	s := new(redact.Secrets)
+	s.Add(def.Token)
+	s.AddCommand(def.Args...)
+	s.AddCommand(def.Shell)
+	return s
+}
+
+// withHostOnly names the host in the error of a watch's request, and removes the
+// URL: the path of a webhook is often its credential.
+func withHostOnly(address string, err error) error {
+	if err == nil {
+		return nil
+	}
+	u, malformed := url.Parse(address)
+	if malformed != nil || u.Host == "" {
+		return errors.New("http_handler_config.path is not a valid URL")
+	}
+	if failed, ok := err.(*url.Error); ok {
+		err = failed.Err
+	}
+	return fmt.Errorf("request to %s: %w", u.Host, err)
 }
 
 // beginning keeps the first 4096 bytes that are written to it.
@@ -126,7 +154,7 @@ func send(ctx context.Context, to config.WatchRequest, s view) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("%s answers %s", to.URL, resp.Status)
+		return fmt.Errorf("status %s", resp.Status)
 	}
 	return nil
 }

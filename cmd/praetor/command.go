@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"praetor/api/client"
+	"praetor/internal/redact"
 )
 
 // command is an entry in the table of commands.
@@ -115,10 +116,10 @@ func (cmd command) fail(err error, conn connection, s streams) int {
 		return exitNothing
 	case errors.As(err, &usage):
 		fmt.Fprintf(s.stderr, "praetor %s: %v\nUsage: praetor %s %s\nRun 'praetor %s -h' for help.\n",
-			cmd.name, err, cmd.name, cmd.usage, cmd.name)
+			cmd.name, redact.Error(err), cmd.name, cmd.usage, cmd.name)
 		return exitFailed
 	}
-	fmt.Fprintf(s.stderr, "Error! %s\n", conn.explain(err))
+	fmt.Fprintf(s.stderr, "Error! %s\n", redact.Text(conn.explain(err)))
 	return exitFailed
 }
 

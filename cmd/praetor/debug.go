@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"praetor/api/client"
+	"praetor/internal/redact"
 )
 
 var debugCommand = command{
@@ -34,7 +35,8 @@ has enable_debug, Go's profiles. Ctrl-C ends early and saves what is there.
     Recording n1 for 1m0s: agent, host, members, metrics, logs, pprof
     Saved debug archive: slow.tar.gz
 
-The archive has names and addresses in it: read it before you pass it on.
+Secrets are redacted, but names, addresses and node metadata are not: read
+the archive before you pass it on.
 index.json lists what could not be recorded.`,
 	options: func(fs *flag.FlagSet) action {
 		var o debugOptions
@@ -214,7 +216,7 @@ func (r *recording) note(file string, err error) {
 	if err != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.missing = append(r.missing, file+": "+err.Error())
+		r.missing = append(r.missing, file+": "+redact.Text(err.Error()))
 	}
 }
 

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"runtime"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/telemetry"
+	"praetor/internal/redact"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/swim"
@@ -110,15 +112,32 @@ func debugConfig(c *config.Config) map[string]any {
 		"EnableDebug": c.HTTP.Debug, "EnableLocalScriptChecks": c.Checks.LocalScripts, "EnableRemoteScriptChecks": c.Checks.Scripts,
 		"EncryptVerifyIncoming": c.Encrypt.Incoming, "EncryptVerifyOutgoing": c.Encrypt.Outgoing,
 		"HTTPAddrs": c.HTTPListen(), "HTTPBlockEndpoints": c.HTTP.Blocked, "HTTPMaxBlockingQueries": c.Limits.Blocking, "HTTPMaxConnsPerClient": c.Limits.HTTPConns,
-		"HTTPMaxHeaderBytes": c.HTTP.MaxHeader, "HTTPPort": c.Ports.HTTP, "HTTPResponseHeaders": c.HTTP.Headers,
+		"HTTPMaxHeaderBytes": c.HTTP.MaxHeader, "HTTPPort": c.Ports.HTTP, "HTTPResponseHeaders": redactedHeaders(c.HTTP.Headers),
 		"HTTPSAddrs": c.HTTPSListen(), "HTTPSPort": c.Ports.HTTPS, "HTTPSockets": c.Sockets.HTTP, "HTTPUseCache": c.HTTP.UseCache,
 		"KVMaxValueSize": c.Limits.KVValue, "LeaveOnTerm": c.Leave.OnTerminate, "LogLevel": c.Log.Level.String(), "LogJSON": c.Log.JSON,
 		"NodeMeta": c.Node.Meta, "NodeName": c.Node.Name, "PidFile": c.Storage.PIDFile,
 		"RPCHoldTimeout": c.Raft.LeaderWait.String(), "RaftElectionTimeout": c.Raft.ElectionMin.String(), "RaftHeartbeatTimeout": c.Raft.Heartbeat.String(),
 		"RequestLimitsMode": c.Limits.Rate.Mode, "RequestLimitsReadRate": c.Limits.Rate.Read, "RequestLimitsWriteRate": c.Limits.Rate.Write,
-		"RetryJoinLAN": c.Join.LAN, "RetryJoinWAN": c.Join.WAN, "SerfPortLAN": c.Ports.SerfLAN, "SerfPortWAN": c.Ports.SerfWAN,
+		"RetryJoinLAN": redactedList(c.Join.LAN), "RetryJoinWAN": redactedList(c.Join.WAN), "SerfPortLAN": c.Ports.SerfLAN, "SerfPortWAN": c.Ports.SerfWAN,
 		"ServerMode": c.Server.Enabled, "ServerPort": c.Ports.Server, "SkipLeaveOnInt": !c.Leave.OnInterrupt, "TxnMaxReqLen": c.Limits.TxnBody,
 	}
+}
+
+func redactedList(list []string) (shown []string) {
+	for _, s := range list {
+		shown = append(shown, redact.Text(s))
+	}
+	return shown
+}
+
+func redactedHeaders(headers map[string]string) map[string]string {
+	shown := maps.Clone(headers)
+	for name, value := range headers {
+		if shown[name] = redact.Strict(value); redact.Name(name) {
+			shown[name] = redact.Mask
+		}
+	}
+	return shown
 }
 
 // stats returns the groups that `praetor info` prints.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"praetor/internal/network"
+	"praetor/internal/redact"
 )
 
 // Claims say who has logged in, by the names that binding rules use, such as
@@ -84,7 +85,7 @@ func fetch(c *http.Client, req *http.Request, answer any) error {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("%s answers %s", req.URL.Redacted(), resp.Status)
+		return fmt.Errorf("%s answers %s", redact.URL(req.URL.String()), resp.Status)
 	}
 	return json.NewDecoder(io.LimitReader(resp.Body, maxFetched)).Decode(answer)
 }

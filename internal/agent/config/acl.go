@@ -96,9 +96,9 @@ func oneOf(p *string, words ...string) setting {
 	})
 }
 
-// token reads a secret. It is checked later: an error here would show its line.
+// token reads a secret. finishACL checks it.
 func (a *ACL) token(p access.Purpose) setting {
-	return parsed(nil, func(s string) error { a.setToken(p, s); return nil })
+	return secret(parsed(nil, func(s string) error { a.setToken(p, s); return nil }))
 }
 
 func (a *ACL) setToken(p access.Purpose, secret string) {

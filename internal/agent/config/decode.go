@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"praetor/internal/hcl"
+	"praetor/internal/redact"
 	"praetor/internal/spelling"
 )
 
@@ -20,6 +21,7 @@ const maxErrors = 10
 type decoder struct {
 	source
 	path     []string
+	secret   bool // the path leads through a secret setting
 	errs     []error
 	warnings []string
 }
@@ -30,19 +32,28 @@ type setter func(*decoder, *hcl.Value)
 
 // A setting is what a key of a file stands for.
 type setting struct {
-	set   setter
-	form  string // what its value looks like, such as "string"
-	field any    // a pointer to what it sets, nil if that is not one field
-	keys  table  // those of an object
-	vain  string // why the key has no effect, "" if it has one
+	set    setter
+	form   string // what its value looks like, such as "string"
+	field  any    // a pointer to what it sets, nil if that is not one field
+	keys   table  // those of an object
+	vain   string // why the key has no effect, "" if it has one
+	secret bool   // no message repeats its value
 }
 
 // A table has the keys of an object. The tables are the whole schema.
 type table map[string]setting
 
+// fail rejects a key or a value, which may be a secret in the wrong place.
 func (d *decoder) fail(at int, format string, args ...any) {
+	d.report(at, redact.Strict(fmt.Sprintf(format, args...)))
+}
+
+// invalid rejects a definition. Its ID stays readable, even if it is a UUID.
+func (d *decoder) invalid(at int, err error) { d.report(at, redact.Text(err.Error())) }
+
+func (d *decoder) report(at int, problem string) {
 	if len(d.errs) < maxErrors {
-		d.errs = append(d.errs, d.at(at, strings.Join(d.path, "."), fmt.Sprintf(format, args...)))
+		d.errs = append(d.errs, d.at(at, redact.Strict(strings.Join(d.path, ".")), problem))
 	}
 }
 
@@ -53,8 +64,7 @@ func (d *decoder) warn(at int, format string, args ...any) {
 // warning returns the text of a warning. The caller may decide later whether it
 // applies.
 func (d *decoder) warning(at int, format string, args ...any) string {
-	e := d.at(at, "", "")
-	return fmt.Sprintf("%s:%d: %s: %s", e.File, e.Line, strings.Join(d.path, "."), fmt.Sprintf(format, args...))
+	return fmt.Sprintf("%s:%d: %s: %s", d.name, d.line(at), strings.Join(d.path, "."), fmt.Sprintf(format, args...))
 }
 
 // want reports whether the value has that kind, and adds an error if not.
@@ -62,7 +72,12 @@ func (d *decoder) want(v *hcl.Value, k hcl.Kind) bool {
 	if v.Kind == k {
 		return true
 	}
-	d.fail(v.At, "expected %v, found %v", k, v)
+	// In the place of a list or an object, a value belongs to an unknown key.
+	if d.secret || k == hcl.Object || k == hcl.List || !harmless(v.Text) {
+		d.fail(v.At, "expected %v, found %v", k, v.Kind)
+	} else {
+		d.fail(v.At, "expected %v, found %v", k, v)
+	}
 	return false
 }
 
@@ -92,9 +107,12 @@ func (d *decoder) object(v *hcl.Value, t table) {
 			case !ok:
 				d.fail(m.At, "unknown key %q%s", m.Key, didYouMean(m.Key, t))
 			case i < last[key]:
-				d.warn(m.At, "is here again in line %d, and only that counts", d.at(v.Members[last[key]].At, "", "").Line)
+				d.warn(m.At, "is here again in line %d, and only that counts", d.line(v.Members[last[key]].At))
 			case m.Value.Kind != hcl.Null: // null means the same as no key
+				outer := d.secret
+				d.secret = outer || t[key].secret
 				t[key].set(d, m.Value)
+				d.secret = outer
 			}
 		})
 	}

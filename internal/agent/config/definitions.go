@@ -45,7 +45,7 @@ func (c *draft) check(d *decoder, v *hcl.Value) {
 		d.warn(v.At, "%s", w)
 	}
 	if err != nil {
-		d.fail(v.At, "%v", err)
+		d.invalid(v.At, err)
 		return
 	}
 	def.Source = local.FromFile
@@ -118,7 +118,7 @@ func readService(d *decoder, v *hcl.Value) (local.Service, bool) {
 		d.warn(v.At, "%s", w)
 	}
 	if err != nil {
-		d.fail(v.At, "%v", err)
+		d.invalid(v.At, err)
 	}
 	return def, err == nil
 }
@@ -138,7 +138,7 @@ func serviceKeys(def *local.Service, readCheck setting) table {
 		"enable_tag_override": boolean(&s.EnableTagOverride),
 		"check":               oneOrMore(readCheck),
 		"checks":              each(readCheck),
-		"token":               text(&def.Token),
+		"token":               secret(text(&def.Token)),
 		"namespace":           unsupported(noTenant),
 		"partition":           unsupported(noTenant),
 		"locality":            unsupported(noTenant),
@@ -191,8 +191,8 @@ func (c *rawCheck) keys() table {
 		"id": text(&c.ID), "check_id": text(&c.ID), "name": text(&c.Name), "notes": text(&c.Notes),
 		"service_id": text(&c.ServiceID), "status": text(&c.Status),
 
-		"args": kind("args", textList(&c.args)), "script_args": kind("args", textList(&c.args)),
-		"script":        kind("script", text(&c.script)),
+		"args": kind("args", secret(textList(&c.args))), "script_args": kind("args", secret(textList(&c.args))),
+		"script":        kind("script", secret(text(&c.script))),
 		"http":          kind("http", text(&c.http)),
 		"tcp":           kind("tcp", text(&c.tcp)),
 		"udp":           kind("udp", text(&c.udp)),
@@ -202,7 +202,7 @@ func (c *rawCheck) keys() table {
 		"alias_service": kind("alias_service", text(&c.aliasService)),
 		"alias_node":    kind("alias_node", text(&c.aliasNode)),
 
-		"method": text(&p.Request.Method), "header": pairs("pairs of lists", c.header), "body": text(&p.Request.Body),
+		"method": text(&p.Request.Method), "header": secret(pairs("pairs of lists", c.header)), "body": secret(text(&p.Request.Body)),
 		"tls_skip_verify": boolean(&p.TLS.SkipVerify), "tls_server_name": text(&p.TLS.ServerName),
 		"grpc_use_tls": boolean(&p.TLS.Use), "h2ping_use_tls": boolean(&c.h2pingTLS),
 		"interval": duration(&p.Interval), "timeout": duration(&p.Timeout),
@@ -219,7 +219,7 @@ func (c *rawCheck) keys() table {
 		"tcp_use_tls":         boolean(&c.tcpTLS),
 		"disable_redirects":   boolean(&p.Request.NoRedirect),
 		"proxy_http":          unsupported(noMesh),
-		"token":               text(&c.Token),
+		"token":               secret(text(&c.Token)),
 		"namespace":           unsupported(noTenant),
 		"partition":           unsupported(noTenant),
 	}
@@ -256,7 +256,7 @@ func readCheck(d *decoder, v *hcl.Value) (local.Check, bool) {
 	}
 	c.Status = strings.ToLower(c.Status)
 	if err := c.choose(); err != nil {
-		d.fail(v.At, "%v", err)
+		d.invalid(v.At, err)
 		return c.Check, false
 	}
 	return c.Check, true

@@ -120,11 +120,11 @@ func (c *draft) finishJoin(Environment) (warnings []string, err error) {
 		for _, s := range *list {
 			switch {
 			case strings.Contains(s, "provider="):
-				warnings = append(warnings, fmt.Sprintf("retry_join %q is left out: discovery through a cloud provider is not here; give an address or a name", s))
+				warnings = append(warnings, fmt.Sprintf("retry_join %q is left out: discovery through a cloud provider is not here; give an address or a name", joinText(s)))
 			case s == "":
 				warnings = append(warnings, "an empty address in retry_join is left out")
 			case strings.ContainsAny(s, " \t\n/{"):
-				return nil, fmt.Errorf("retry_join %q is no host or host:port", s)
+				return nil, fmt.Errorf("retry_join %q is no host or host:port", joinText(s))
 			default:
 				hosts = append(hosts, s)
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/redact"
 )
 
 // option is a command-line flag with all its names.
@@ -222,10 +223,14 @@ func readArgs(args []string) (*arguments, error) {
 		if errors.Is(err, flag.ErrHelp) {
 			return nil, err
 		}
-		return nil, fmt.Errorf("command line: %w%s; -h lists the flags", err, similarFlag(err.Error()))
+		return nil, fmt.Errorf("command line: %s%s; -h lists the flags", redact.Strict(err.Error()), similarFlag(err.Error()))
 	}
 	if fs.NArg() > 0 {
-		return nil, fmt.Errorf("command line: %q is not a flag; flags begin with - and stand before anything else", fs.Arg(0))
+		stray, i := strconv.Quote(fs.Arg(0)), len(args)-fs.NArg()
+		if redact.Opaque(fs.Arg(0)) || !harmless(fs.Arg(0)) || i > 0 && redact.Name(strings.TrimSuffix(args[i-1], "=")) {
+			stray = fmt.Sprintf("argument %d", i+1) // it may be a secret that has lost its flag
+		}
+		return nil, fmt.Errorf("command line: %s is not a flag; flags begin with - and stand before anything else", stray)
 	}
 	return a, nil
 }

@@ -72,7 +72,7 @@ func (c *draft) keys() table {
 		"unix_sockets":            object(c.socketKeys()),
 		"ports":                   object(c.portKeys()),
 
-		"encrypt":                 text(&c.encrypt),
+		"encrypt":                 secret(text(&c.encrypt)),
 		"encrypt_verify_incoming": boolean(&c.Encrypt.Incoming),
 		"encrypt_verify_outgoing": boolean(&c.Encrypt.Outgoing),
 		"disable_keyring_file":    boolean(&c.Encrypt.NoFile),
@@ -317,7 +317,7 @@ func (c *draft) setUIPath(path string) error {
 
 func (c *draft) httpKeys() table {
 	return table{
-		"response_headers":      textPairs(&c.HTTP.Headers),
+		"response_headers":      secret(textPairs(&c.HTTP.Headers)),
 		"block_endpoints":       each(parsed(nil, c.addBlocked)),
 		"allow_write_http_from": each(parsed(nil, c.addWriter)),
 		"use_cache":             boolean(&c.HTTP.UseCache),

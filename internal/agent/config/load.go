@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/redact"
 	"praetor/internal/textfile"
 	"praetor/kv"
 	"praetor/swim"
@@ -83,8 +84,19 @@ func osInterfaces() ([]Interface, error) {
 // names of the program and the command, and from the files that they name. Each
 // warning is one line about a setting that has no effect or is dangerous. The
 // error is flag.ErrHelp for -h; otherwise it says what is wrong, and where. It
-// may list several problems of one file.
+// may list several problems of one file. Neither contains secrets.
 func Load(args []string, env Environment) (*Config, []string, error) {
+	c, warnings, err := load(args, env)
+	for i, w := range warnings {
+		warnings[i] = redact.Text(w)
+	}
+	if inFile := new(*Error); !errors.As(err, inFile) { // that is redacted, and its caret must stay in place
+		err = redact.Error(err)
+	}
+	return c, warnings, err
+}
+
+func load(args []string, env Environment) (*Config, []string, error) {
 	a, err := readArgs(args)
 	if err != nil {
 		return nil, nil, err

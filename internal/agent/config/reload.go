@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"praetor/internal/redact"
 )
 
 // reloadable are the settings that a running agent takes from changed files.
@@ -21,7 +23,11 @@ func Reload(running, next *Config) (*Config, []string) {
 			was.Set(is)
 			return
 		}
-		warnings = append(warnings, fmt.Sprintf("%s is %v in the files now and %v in the running agent: this needs a restart", key, is, was))
+		change := fmt.Sprintf("is %v in the files now and %v in the running agent", is, was)
+		if key == "http_config.response_headers" { // the only secret setting here whose type prints its value
+			change = "has changed in the files"
+		}
+		warnings = append(warnings, redact.Text(key+" "+change+": this needs a restart"))
 	})
 	return &c, warnings
 }

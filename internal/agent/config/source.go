@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -42,35 +41,24 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%d:%d: %s%s\n%s", e.File, e.Line, e.Column, path, e.Problem, e.Excerpt)
 }
 
-// at makes the error for a problem at an offset.
+// line returns the number of the line that has the offset, from 1.
+func (s source) line(offset int) int { return bytes.Count(s.text[:offset], []byte("\n")) + 1 }
+
+// at makes the error for a problem at an offset. Its excerpt has no secrets.
 func (s source) at(offset int, path, problem string) *Error {
 	offset = min(max(offset, 0), len(s.text))
-	before := s.text[:offset]
-	start := bytes.LastIndexByte(before, '\n') + 1
-	line := s.text[start:]
-	if end := bytes.IndexByte(line, '\n'); end >= 0 {
-		line = line[:end]
-	}
+	start := bytes.LastIndexByte(s.text[:offset], '\n') + 1
+	line, _, _ := bytes.Cut(s.text[start:], []byte("\n"))
+	column := utf8.RuneCount(s.text[start:offset])
+	masked := []rune(maskLine(string(line)))
 	return &Error{
 		File:    s.name,
-		Line:    bytes.Count(before, []byte("\n")) + 1,
-		Column:  utf8.RuneCount(s.text[start:offset]) + 1,
+		Line:    s.line(offset),
+		Column:  column + 1,
 		Path:    path,
 		Problem: problem,
-		Excerpt: excerpt(withoutSecrets(string(line)), offset-start),
+		Excerpt: excerpt(string(masked), len(string(masked[:min(column, len(masked))]))),
 	}
-}
-
-// secrets finds the values of keys that have tokens and gossip keys, and UUIDs
-// behind any key: it may be misspelt.
-var secrets = regexp.MustCompile(`(?i)((?:token|encrypt|management|master|recovery|replication|registration|default|agent)"?\s*[:=]\s*")[^"]+|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
-
-// withoutSecrets returns a line with stars in the place of its secrets. Errors end up in logs.
-func withoutSecrets(line string) string {
-	return secrets.ReplaceAllStringFunc(line, func(found string) string {
-		key := secrets.FindStringSubmatch(found)[1]
-		return key + strings.Repeat("*", len(found)-len(key))
-	})
 }
 
 // excerpt returns the line with a caret below its byte i, shortened to fit a
@@ -118,7 +106,7 @@ func (s source) parse(isHCL bool) (*hcl.Value, error) {
 	v, err := read(s.text)
 	var wrong *hcl.Error
 	if errors.As(err, &wrong) {
-		return nil, s.at(wrong.At, "", wrong.Problem)
+		return nil, s.syntaxError(wrong.At, wrong.Problem)
 	}
 	return v, err
 }

@@ -89,12 +89,12 @@ func watchKeys(w *Watch) table {
 	return table{
 		"type": text(&w.Type), "key": text(&w.Key), "prefix": text(&w.Prefix), "service": text(&w.Service), "tag": {form: "string", set: tags},
 		"passingonly": boolean(&w.PassingOnly), "state": text(&w.State), "name": text(&w.Event), "filter": text(&w.Filter),
-		"stale": boolean(&w.Stale), "token": text(&w.Token), "datacenter": text(&w.Datacenter),
-		"args": textList(&w.Args), "handler": text(&w.Shell), "handler_type": text(&handlerType),
+		"stale": boolean(&w.Stale), "token": secret(text(&w.Token)), "datacenter": text(&w.Datacenter),
+		"args": secret(textList(&w.Args)), "handler": secret(text(&w.Shell)), "handler_type": text(&handlerType),
 		"http_handler_config": object(table{
-			"path": text(&w.HTTP.URL), "method": text(&w.HTTP.Method), "timeout": duration(&w.HTTP.Timeout),
+			"path": secret(text(&w.HTTP.URL)), "method": text(&w.HTTP.Method), "timeout": duration(&w.HTTP.Timeout),
 			"tls_skip_verify": boolean(&w.HTTP.SkipVerify),
-			"header":          pairs("pairs of lists", header),
+			"header":          secret(pairs("pairs of lists", header)),
 		}),
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"praetor/internal/redact"
 )
 
 // LogStream lets clients listen to the agent's log, each at its own level. The
@@ -30,9 +32,10 @@ const (
 	logListeners = 32  // listeners at the same time
 )
 
-// Wrap returns a handler that passes each record to base and to all listeners.
+// Wrap returns a handler that passes each record to base and to all listeners,
+// without secrets.
 func (t *LogStream) Wrap(base slog.Handler) slog.Handler {
-	return &streamHandler{stream: t, base: base, with: func(h slog.Handler) slog.Handler { return h }}
+	return redact.Handler(&streamHandler{stream: t, base: base, with: func(h slog.Handler) slog.Handler { return h }})
 }
 
 // All returns the present listeners.

@@ -236,7 +236,7 @@ func (p *Probe) validate() error {
 	case KindHTTP:
 		u, err := url.Parse(p.Target)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return fmt.Errorf("http %q is no URL that begins with http:// or https:// and names a host", p.Target)
+			return fmt.Errorf("http is no URL that begins with http:// or https:// and names a host") // not repeated: a password in it cannot be found
 		}
 	case KindTCP, KindUDP, KindGRPC, KindH2Ping:
 		addr := p.Target

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/agent/services/local"
 	"praetor/internal/network"
+	"praetor/internal/redact"
 )
 
 // maxHeaders is the largest size of an answer's header, in bytes.
@@ -48,10 +50,13 @@ func (pr prober) httpCheck(ctx context.Context, p *local.Probe, limit int) (stat
 	}
 	resp, err := client.Do(req)
 	if err != nil {
+		if failed, ok := err.(*url.Error); ok {
+			failed.URL = redact.URL(failed.URL) // the target, or that of a redirect
+		}
 		return catalog.Critical, cut(err.Error(), limit)
 	}
 	defer resp.Body.Close()
-	line := fmt.Sprintf("HTTP %s %s: %s Output: ", method, p.Target, resp.Status)
+	line := fmt.Sprintf("HTTP %s %s: %s Output: ", method, redact.URL(p.Target), resp.Status)
 	// If reading fails, show what could be read.
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, int64(max(0, limit-len(line)))))
 	output = cut(line+text(body), limit)

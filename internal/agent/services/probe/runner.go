@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"sync"
 	"time"
+	"unicode/utf8"
 
 	"praetor/catalog"
 	"praetor/internal/agent/services/local"
 	"praetor/internal/entropy"
 	"praetor/internal/network"
+	"praetor/internal/redact"
 )
 
 // Disabled is the output of a script check that is not allowed to run.
@@ -166,6 +168,7 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 			return
 		}
 		status, output = r.probe(limited, def)
+		output = redacted(output, def)
 	}()
 	inTime := endsInTime(limited, ended)
 	if def.Probe.Kind == local.KindScript {
@@ -185,6 +188,22 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 	case <-ctx.Done():
 		return false
 	}
+}
+
+// redacted returns the output of a check without the secrets of its definition.
+// Everybody who may read the catalog sees the output.
+func redacted(output string, def local.Check) string {
+	var secrets redact.Secrets
+	p := &def.Probe
+	secrets.AddURL(p.Target)
+	secrets.AddHeader(p.Request.Header)
+	secrets.AddBody(p.Request.Body)
+	secrets.AddCommand(p.Args...)
+	secrets.Add(def.Token)
+	if len(output) > def.Policy.OutputMax-utf8.UTFMax {
+		return secrets.HideTruncated(output)
+	}
+	return secrets.Hide(output)
 }
 
 // endsInTime waits until the run has ended, and reports true, or until it is

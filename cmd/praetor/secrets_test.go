@@ -1,0 +1,114 @@
+package main
+
+import (
+	"encoding/base64"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// Every secret here contains "sesame". The target of the checks demands them,
+// and repeats all that it receives.
+const secretsConfig = `
+enable_debug = true
+enable_local_script_checks = true
+check_update_interval = "0s"
+retry_join = ["provider=aws secret_access_key=sesame-cloud"]
+telemetry { circonus_api_token = "sesame-metrics" }
+http_config { response_headers { X-Api-Key = "sesame-response" } }
+checks = [
+  { name = "echo", interval = "1s", http = "http://me:sesame-url@HOST/echo?full=1&token=sesame-query&k=sesame42", token = "sesame-check",
+    method = "POST", body = "{\"password\": \"sesame-body\"}", header { X-Gate = ["sesame-header"] } },
+  { name = "redirect", interval = "1s", http = "http://HOST/away" },
+  { name = "unfollowed", interval = "1s", http = "http://HOST/away", disable_redirects = true },
+  { name = "script", interval = "1s", args = ["echo", "--password", "sesame-arg", "db://me:sesame-dsn@db"] },
+]
+watches = [
+  { type = "nodes", http_handler_config { path = "http://me:sesame-watch@HOST/hooks/sesame-path" } },
+  { type = "nodes", args = ["echo", "--token", "sesame-handler"] },
+]
+`
+
+func secretsTarget(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	_, password, _ := r.BasicAuth()
+	switch {
+	case r.URL.Path == "/away":
+		http.Redirect(w, r, "ftp://me:sesame-away@127.0.0.1/?api_key=sesame-key", http.StatusFound)
+	case password == "sesame-url" && r.URL.Query().Get("token") == "sesame-query" && r.Header.Get("X-Gate") == "sesame-header":
+		fmt.Fprintln(w, r.URL, r.Header, password, string(body))
+	default:
+		w.WriteHeader(http.StatusForbidden)
+	}
+}
+
+func TestNoOutputOfAnAgentHasASecret(t *testing.T) {
+	t.Parallel()
+	target := httptest.NewServer(http.HandlerFunc(secretsTarget))
+	defer target.Close()
+	host, ip, dir := target.Listener.Addr().String(), ownAddrs(t, 1)[0], t.TempDir()
+	file := filepath.Join(dir, "agent.hcl")
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, "HOST", host)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	login := base64.StdEncoding.EncodeToString([]byte("me:sesame-url"))
+	clean := func(where, text string) {
+		t.Helper()
+		if strings.Contains(text, "sesame") || strings.Contains(text, login) {
+			t.Errorf("%s has a secret:\n%s", where, text)
+		}
+	}
+	write(secretsConfig)
+	p := start(t, ip, "-server", "-bootstrap", "-node=n1", "-data-dir="+filepath.Join(dir, "data"), "-bind="+ip, "-client="+ip,
+		"-log-level=trace", "-config-file="+file, "-hcl", `acl { tokens { default = "sesame-flag" } }`).ready()
+	p.must(200, "PUT", "/v1/agent/check/register?token=sesame-request", `{"Name": "api", "Interval": "1s",
+		"HTTP": "http://me:sesame-url@`+host+`/echo?token=sesame-query", "Header": {"X-Gate": ["sesame-header"]}}`)
+	p.kill() // the check from the API must get its secrets from the data directory
+	clean("the first log", p.out.String())
+	p.run()
+	p.ready()
+	eventually(t, func() string {
+		checks := p.must(200, "GET", "/v1/health/node/n1", "").body + p.out.String()
+		for _, want := range []string{"full=1", "/echo?token=***: 200 OK", "unsupported protocol", "302 Found", "db://", "a watch failed", "a watch has run"} {
+			if !strings.Contains(checks, want) {
+				return want + " is missing in " + checks
+			}
+		}
+		return ""
+	})
+	for _, path := range []string{"/v1/health/state/any", "/v1/agent/checks", "/v1/agent/self", "/debug/pprof/cmdline"} {
+		clean(path, p.must(200, "GET", path, "").body)
+	}
+	for _, field := range []string{`"HTTP": "me:sesame@db/"`, `"TCP": "db://me:sesame@db:1"`, `"Timeout": "http://me:sesame@db"`} {
+		clean("an error", p.must(400, "PUT", "/v1/agent/check/register", `{"Name": "bad", "Interval": "1s", `+field+`}`).body)
+	}
+	write(`acl { tokens { agnet = "sesame-reload" } }`)
+	_, stderr, _ := cli(t, "reload", "-http-addr="+ip+":8500")
+	if clean("the error of a reload", stderr); !strings.Contains(stderr, "agnet") {
+		t.Errorf("the reload does not name the wrong key: %s", stderr)
+	}
+	archive := filepath.Join(dir, "debug")
+	if _, stderr, code := cli(t, "debug", "-http-addr="+ip+":8500", "-duration=1s", "-archive=false", "-output="+archive); code != 0 {
+		t.Fatal(stderr)
+	}
+	fs.WalkDir(os.DirFS(archive), ".", func(name string, _ fs.DirEntry, _ error) error {
+		b, _ := os.ReadFile(filepath.Join(archive, name)) // a directory has no text
+		clean(name, string(b))
+		return nil
+	})
+	clean("the log", p.out.String())
+
+	const stored = "http://me:sesame@db/?token=sesame"
+	p.must(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "127.0.0.1", "Check": {"Name": "db", "Definition": {"HTTP": "`+stored+`"}}}`)
+	if got := p.must(200, "GET", "/v1/health/node/ext", "").body; !strings.Contains(got, stored) {
+		t.Errorf("the definition for an external monitor has changed: %s", got)
+	}
+}

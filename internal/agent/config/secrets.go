@@ -1,0 +1,126 @@
+package config
+
+import (
+	"regexp"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"praetor/internal/redact"
+)
+
+// secret marks a setting whose value may contain a secret of any shape. No
+// message repeats such a value.
+func secret(s setting) setting {
+	s.secret = true
+	return s
+}
+
+// publicKeys records for each folded key name whether its values may be shown.
+// A line that does not parse has no known place in the schema, so a name is
+// public only if it is secret nowhere.
+func (t table) publicKeys(public map[string]bool) map[string]bool {
+	for key, s := range t {
+		name := folded(key)
+		if was, seen := public[name]; s.secret || redact.Name(key) {
+			public[name] = false
+		} else if s.vain == "" && s.keys == nil {
+			public[name] = was || !seen
+		}
+		s.keys.publicKeys(public)
+	}
+	return public
+}
+
+// public caches publicKeys of the schema. An initializer would be a cycle, since
+// the schema's setters report errors.
+var (
+	schemaOnce sync.Once
+	public     map[string]bool
+)
+
+const quoted = `"(?:[^"\\]|\\.)*"`
+
+var (
+	// lexeme splits a line, which need not be valid, into strings, a comment,
+	// signs and bare words.
+	lexeme      = regexp.MustCompile(quoted + `|".*|(?:#|//|/\*).*|[{}\[\],=:]|[^\s{}\[\],=:"]+`)
+	keyName     = regexp.MustCompile(`^["']?[\pL_][\pL\d_.-]*["']?$`)
+	smallScalar = regexp.MustCompile(`^(?:true|false|null|-?\d{1,5}(?:\.\d{1,3})?)$`)
+	repeated    = regexp.MustCompile(quoted + `|the number [-+.e\d]+`)
+)
+
+// maskLine replaces each character of a line's possible secrets by a star. It
+// keeps keys, signs, and harmless values of public keys. Everything else is
+// masked, including comments and the values of unknown and ignored keys.
+func maskLine(line string) string {
+	schemaOnce.Do(func() { public = defaults().keys().publicKeys(map[string]bool{}) })
+	var b strings.Builder
+	key, previous := "", "" // the key that the next values belong to, and the last lexeme
+	done, inList := 0, false
+	for _, span := range lexeme.FindAllStringIndex(line, -1) {
+		word, rest := line[span[0]:span[1]], strings.TrimLeft(line[span[1]:], " \t")
+		text := strings.Trim(word, `"'`)
+		isValue := previous == "=" || previous == ":"
+		_, known := public[folded(text)]
+		show := false
+		switch {
+		case len(word) == 1 && strings.Contains("{}[],=:", word):
+			show, inList = true, word == "[" || word == "," && inList
+		case !isValue && keyName.MatchString(word) && (known || strings.IndexAny(rest, "=:{") == 0 && harmless(text)):
+			show, key, inList = true, text, false
+		case isValue || inList:
+			show = public[folded(key)] && harmless(text) && !strings.HasPrefix(word, "#") && !strings.HasPrefix(word, "/") ||
+				smallScalar.MatchString(word) && !redact.Name(key)
+			if !inList {
+				key = ""
+			}
+		}
+		b.WriteString(line[done:span[0]])
+		if done, previous = span[1], word; !show {
+			word = stars(word)
+		}
+		b.WriteString(word)
+	}
+	return b.String() + line[done:]
+}
+
+// harmless reports whether a text has no sign of a secret. '@', '?' and '=' are
+// such signs even in a URL or cloud string that is too malformed to recognize.
+func harmless(text string) bool {
+	return !strings.ContainsAny(text, "@?=") && redact.Strict(text) == text
+}
+
+// stars masks a lexeme, and keeps its width, quotes and comment marker.
+func stars(word string) string {
+	inner := strings.TrimSuffix(strings.TrimLeft(word, `"#/`), `"`)
+	return strings.Replace(word, inner, strings.Repeat("*", utf8.RuneCountInString(inner)), 1)
+}
+
+// syntaxError is [source.at] for a problem that the parser describes by quoting
+// the text. Only what the excerpt shows stays in those quotations.
+func (s source) syntaxError(offset int, problem string) *Error {
+	e := s.at(offset, "", "")
+	e.Problem = repeated.ReplaceAllStringFunc(problem, func(q string) string {
+		number, isNumber := strings.CutPrefix(q, "the number ")
+		switch {
+		case q == `"30s"` || strings.Contains(e.Excerpt, strings.Trim(number, `"`)): // the first is the parser's own example
+			return q
+		case isNumber:
+			return "a number"
+		}
+		return `"` + redact.Mask + `"`
+	})
+	return e
+}
+
+var provider = regexp.MustCompile(`\bprovider=[\w-]+`)
+
+// joinText returns an entry of retry_join for a message. Of a cloud auto-join
+// string, which has credentials, only the provider remains.
+func joinText(s string) string {
+	if !strings.Contains(s, "=") {
+		return s
+	}
+	return strings.TrimSpace(provider.FindString(s) + " " + redact.Mask)
+}
