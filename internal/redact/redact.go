@@ -27,7 +27,7 @@ var (
 	// In each of these, the first group that matches is the secret. An
 	// alternative without a group is an exception.
 	userInfo   = regexp.MustCompile(`://([^\s"/?#]+)@|://([^\s"/:\[]*:\d*[^\s"/\d?][^\s"]*)@`)
-	bareLogin  = regexp.MustCompile(`(?:^|[\s"=(\[])(?:_?service\w*:\S*|[\w.-]*:([^\s"/*][^\s"]*)@[\w\[])`) // but not a check ID such as service:web@1
+	bareLogin  = regexp.MustCompile(`(?:^|[\s"=(\[])(?:_?service\w*:\S*|[\w.-]*:([^\s"/*][^\s"\]]*)@[\w\[])`) // but not a check ID such as service:web@1
 	parameter  = regexp.MustCompile(`(?i)[?&](?:amp;)?(?:[\w.%-]*(?:` + secretWords + `|auth)|key|sig|code)=((?:[^\s"&#<\\]*[^\s"&#<\\:,])?)`)
 	assignment = regexp.MustCompile(`(?i)(?:` + secretWords + `)(?:(?:\\?":| ?=) ?(?:\\"(.*?)\\"|"((?:[^"\\]|\\.)+)"|'([^']+)')|=\$[({]|=([^\s"'&<\\]*[^\s"'&<\\:,;]))`)
 	header     = regexp.MustCompile(`(?i)(?:authorization: *(?:\w+ +)?|\bx-[\w-]*(?:token|key): *)([\w.~+/=*-]{3,})`)

@@ -46,7 +46,7 @@ var (
 	// signs and bare words.
 	lexeme      = regexp.MustCompile(quoted + `|".*|(?:#|//|/\*).*|[{}\[\],=:]|[^\s{}\[\],=:"]+`)
 	keyName     = regexp.MustCompile(`^["']?[\pL_][\pL\d_.-]*["']?$`)
-	smallScalar = regexp.MustCompile(`^(?:true|false|null|-?\d{1,5}(?:\.\d{1,3})?)$`)
+	smallScalar = regexp.MustCompile(`^(?:true|false|null|-?\d{1,5}(?:\.\d{1,3})?|"\d{1,4}(?:ms|s|m|h)")$`)
 	repeated    = regexp.MustCompile(quoted + `|the number [-+.e\d]+`)
 )
 
