@@ -106,9 +106,25 @@ func (a *API) keyrings(c *call, req keyring.Request) ([]Keyring, error) {
 	case req.Op == keyring.List:
 		rings = append(rings, relay.each(req, relay.list)...)
 	case !careful || failures(rings) == nil:
+		if req.Op == keyring.Remove {
+			for i := range rings {
+				rings[i].reportFailed()
+			}
+		}
 		rings = append(rings, relay.each(req, relay.change)...)
 	}
 	return rings, failures(rings)
+}
+
+// reportFailed makes it an error that a removal has not reached the failed members.
+func (r *Keyring) reportFailed() {
+	if len(r.Failed) == 0 || r.Error != "" {
+		return
+	}
+	r.Error = "the key was removed from all live members, but failed members may still accept it; repeat the command once they are back, or after 'praetor force-leave NODE'"
+	for _, name := range r.Failed {
+		r.Note(name, "failed, not reached")
+	}
 }
 
 // failures returns the errors of all pools, or nil.

@@ -251,18 +251,25 @@ func TestServerThatMissedAChangeOfKeysComesBack(t *testing.T) {
 	away := ps[2]
 	away.kill()
 	ps[0].lists("", api.MemberFailed, "s3")
-	for _, step := range []string{"-install=" + key, "-use=" + key, "-remove=" + old} {
+	file := filepath.Join(t.TempDir(), "new.key")
+	if err := os.WriteFile(file, []byte(key+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []string{"-install=@" + file, "-use=" + key} {
 		if out, code := ps[0].keyring(step); code != 0 || !strings.Contains(out, "away: s3") {
 			t.Fatalf("%.10s: %s", step, out)
 		}
+	}
+	if out, code := ps[0].keyring("-remove=" + old); code != 1 || !strings.Contains(out, "s3: failed, not reached") {
+		t.Fatalf("-remove: exit %d: %s", code, out)
 	}
 	away.args = append(away.args, "-encrypt="+key)
 	away.run()
 	for _, p := range ps {
 		p.sees(3)
 	}
-	if out, _ := ps[0].keyring("-list"); !strings.Contains(out, old+" [1/3], not on s1, s2") {
-		t.Errorf("the list does not say who lacks the old key: %s", out)
+	if out, code := ps[0].keyring("-remove=" + old); code != 0 {
+		t.Errorf("-remove with all members back: %s", out)
 	}
 }
 

@@ -58,11 +58,15 @@ change keys while the cluster runs:
     $ praetor keyring -use=$NEW          all members encrypt with it
     $ praetor keyring -remove=$OLD       nobody takes the old one any more
 
-Look with -list after each step whether all members are there; one that was
-away meanwhile gets the new key with -install again, or, if the old one is
-removed already, with -encrypt at its next start. A key that somebody
-does not have is not used, and the primary is not removed: nothing changes
-then, and the exit code is 1.`,
+KEY may be @FILE, or - for the standard input, which keeps it out of the list
+of processes and the shell's history.
+
+A key that some live member lacks is not used, and the primary is not removed:
+nothing changes then, and the exit code is 1. If members have failed, -remove
+removes the key from all others, names the failed ones, and exits with 1.
+
+Afterwards, set "encrypt" to the new key in every configuration. A member that
+missed -install needs it there to rejoin.`,
 	options: func(fs *flag.FlagSet) action {
 		k := &keyringOptions{}
 		fs.BoolVar(&k.list, "list", false, "list the keys, and on how many members each is installed")
@@ -152,8 +156,12 @@ func printAway(c *invocation, r api.Keyring) {
 	}
 }
 
-// change makes a change, and prints the members that missed it.
-func change(ctx context.Context, c *invocation, what string, do func(context.Context, string) error, key string) error {
+// change makes a change, and prints the members that missed it. arg is a key, @FILE or -.
+func change(ctx context.Context, c *invocation, what string, do func(context.Context, string) error, arg string) error {
+	key, err := readSecret(c, arg)
+	if err != nil {
+		return err
+	}
 	fmt.Fprintf(c.stdout, "==> %s gossip encryption key...\n", what)
 	if err := do(ctx, key); err != nil {
 		return err

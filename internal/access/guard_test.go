@@ -137,3 +137,16 @@ func TestAUserCannotCallATokenTheAgents(t *testing.T) {
 		t.Errorf("the request has %v", got)
 	}
 }
+
+func TestAPastOutageDoesNotExtendTheTTL(t *testing.T) {
+	onClient(t, acl.DownExtend, false, func(s *fakeServer, may func(string) string) {
+		may("known")
+		s.down.Store(true)
+		may("other")
+		s.down.Store(false)
+		s.deleted.Store(true)
+		if <-time.After(ttl); may("known") != "ACL not found" {
+			t.Error("the deleted token still works")
+		}
+	})
+}

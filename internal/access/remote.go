@@ -38,10 +38,11 @@ const (
 
 // remote is what an agent knows of tokens that are kept elsewhere.
 type remote struct {
-	mu      sync.Mutex
-	cache   acl.Cache
-	asking  map[acl.Digest]*question
-	failing bool // the last question got no answer
+	mu       sync.Mutex
+	cache    acl.Cache
+	asking   map[acl.Digest]*question
+	failing  bool          // the last question got no answer
+	lastSent time.Duration // when that question was sent, by Guard.clock
 }
 
 // question is under way for all requests with the same token. Two at once
@@ -57,7 +58,10 @@ type question struct {
 func (g *Guard) cached(ctx context.Context, secret string) (acl.Identity, time.Duration, error) {
 	g.remote.mu.Lock()
 	id, age := g.remote.cache.Get(acl.DigestOf(secret), g.clock())
-	hurry := g.remote.failing || g.Trust.Down == acl.DownAsync
+	// An older failure says nothing about the servers now, and they may have
+	// deleted the token more than a TTL ago.
+	down := g.remote.failing && g.clock()-g.remote.lastSent <= g.Trust.TTL
+	hurry := down || g.Trust.Down == acl.DownAsync
 	g.remote.mu.Unlock()
 
 	usable := id.Token != nil && g.Trust.Accepts(age)
@@ -125,6 +129,7 @@ func (g *Guard) ask(secret string, keep bool) *question {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.asking, digest)
+		r.lastSent = sent
 		if r.failing = q.err != nil && !errors.Is(q.err, acl.ErrNotFound); keep && !r.failing {
 			r.cache.Put(digest, q.answer.Identity, sent-q.answer.Age)
 		}

@@ -27,7 +27,7 @@ var errLocked = errors.New("locked by another process")
 //	gossip.json       the members that were known before a restart
 //	raft/             the log of a server
 //	cluster.json      the cluster that a client belongs to
-//	serf/             the keys that encrypt gossip
+//	serf/             the keys that encrypt gossip, and digests of removed ones
 //	services/ checks/ what was registered over HTTP
 type dataDir struct {
 	path string

@@ -174,7 +174,7 @@ func onlyFrom(key string, networks []netip.Prefix) func(newcomers, members []swi
 // keeps its keys in the given file.
 func (a *Agent) encryption(label, file string) gossip.Encryption {
 	e := gossip.Encryption{
-		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file), Rand: a.opts.Rand,
+		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file), HistoryFile: a.data.file(file + gossip.HistorySuffix), Rand: a.opts.Rand,
 		SendClear: !a.cfg.Encrypt.Outgoing, TakeClear: !a.cfg.Encrypt.Incoming,
 	}
 	if a.cfg.Encrypt.NoFile {

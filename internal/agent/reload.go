@@ -38,6 +38,8 @@ func (a *Agent) Reload(ctx context.Context) error {
 	if a.opts.Reload == nil {
 		return errors.New("this agent was started without configuration files, so there is nothing to reload")
 	}
+	a.reloading.Lock()
+	defer a.reloading.Unlock()
 	next, warnings, err := a.opts.Reload()
 	if err == nil {
 		err = a.trust.Reload(next.TLS)
@@ -46,8 +48,6 @@ func (a *Agent) Reload(ctx context.Context) error {
 		a.log.Error("agent: reload failed, all stays as it was", "error", err)
 		return err
 	}
-	a.reloading.Lock()
-	defer a.reloading.Unlock()
 	merged, more := config.Reload(a.cfg, next)
 	for _, w := range append(warnings, more...) {
 		a.log.Warn("agent: " + w)

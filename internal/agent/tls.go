@@ -35,7 +35,7 @@ func (a *Agent) newTrust() (*trust.Policy, error) {
 
 // dialer returns how this agent connects to the server port of others.
 func (a *Agent) dialer(greet transport.Greeter) transport.Dialer {
-	return transport.Dialer{Network: a.opts.Network, Greet: greet}
+	return transport.Dialer{Network: a.opts.Network, Greet: greet, Credentials: a.trust.Credentials}
 }
 
 // withTLSTag adds to the agent's gossip tags that it can prove the gossip key,

@@ -43,6 +43,10 @@ var procedures = []fault{
 	{"rotate the gossip key", rotateKey, encrypted},
 	{"rotate the agents' tokens", rotateTokens, layout.acl},
 	{"rotate the CA", rotateCertificates, certified},
+	{"rotate the gossip key while an agent is down", rotateKeyWithoutOne, encrypted},
+	{"remove a CA with open connections", removeCAInUse, certified},
+	{"let a certificate expire with open connections", expireCertificateInUse, certified},
+	{"delete a token after an outage", deleteTokenAfterOutage, layout.acl},
 	{"leave and rejoin the WAN", leaveWAN, twoDatacenters},
 	{"rebuild a datacenter and accept it", rebuildDatacenter, twoDatacenters},
 }

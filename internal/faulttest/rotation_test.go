@@ -172,6 +172,7 @@ func rotateCertificates(in *incident) {
 	in.userCert = issue(in.cas[0], "user")
 	in.pkiMu.Unlock()
 	everywhere(func(n *node) { n.installCAs() })
+	in.sleep(closeBound) // until the connections with old certificates are closed
 
 	n := in.anyOf(in.nodes)
 	with := func(cert *tls.Certificate) *tls.Config {

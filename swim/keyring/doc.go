@@ -44,6 +44,10 @@
 // request is bound to that nonce. So nobody can record a change of the ring and
 // replay it later.
 //
+// A [History] records which keys were removed, on disk and between members:
+//
+//	version = 1 | count | for each key: digest (length and 16 bytes), changes (uvarint)
+//
 // # Invariants
 //
 //   - The primary key is in the ring and is never removed.

@@ -21,7 +21,7 @@ type Guard struct {
 	label string
 	ring  atomic.Pointer[keyring.Ring] // nil if gossip is not encrypted
 	// spare is a second ring, which begins with the configured key. It is nil
-	// if ring has that key. It exists because the agent may have been away
+	// if ring has that key, or if the key was removed. It exists because the agent may have been away
 	// while the cluster changed its keys. If another member refuses an
 	// exchange, the exchange is tried again with spare. If it is then answered,
 	// spare becomes the ring. Once any message could be decrypted with ring,
@@ -43,7 +43,10 @@ type Guard struct {
 	mu     sync.Mutex
 	recent keyring.Recent // the nonces of recent datagrams
 	drops  map[string]*drop
-	change sync.Mutex // held while the ring is changed
+
+	change      sync.Mutex      // held while the ring is changed; guards history
+	history     keyring.History // of removed keys; see catchup.go
+	historyFile string
 }
 
 // drop counts the messages that were dropped for one reason.
@@ -70,6 +73,7 @@ type Encryption struct {
 	Label                string         // names the pool; messages of other pools cannot be decrypted
 	Key                  keyring.Key    // zero: use the keys in File, or do not encrypt
 	File                 string         // keeps the keys; "" means no file
+	HistoryFile          string         // records which keys were removed; "" means no file
 	SendClear, TakeClear bool           // send or accept messages that are not encrypted; see Guard
 	Rand                 entropy.Source // provides the nonces
 }
@@ -78,13 +82,16 @@ type Encryption struct {
 func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
 	g.sendClear, g.takeClear, g.random = e.SendClear, e.TakeClear, e.Rand
+	if err := g.loadHistory(e.HistoryFile); err != nil {
+		return nil, err
+	}
 	return g, g.loadRing(e.File, e.Key)
 }
 
 // NewTwin returns the guard of the agent's other pool. That pool is encrypted
 // if this one is, and its keys change together with those of this one.
 func (g *Guard) NewTwin(e Encryption, log *slog.Logger) (_ *Guard, err error) {
-	if r := g.ring.Load(); e.Key.IsZero() && r != nil {
+	if r := g.ring.Load(); r != nil && (e.Key.IsZero() || g.history.Removed(e.Key)) {
 		e.Key = r.Primary()
 	}
 	g.twin, err = NewGuard(e, log)

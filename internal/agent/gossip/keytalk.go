@@ -60,7 +60,13 @@ func (g *Guard) converse(c net.Conn, b []byte) {
 			g.log.Info("gossip: keyring changed on request", "from", from, "operation", req.Op.String(), "refused", answer.Err)
 		}
 		b, previous = g.seal(keyring.Control, n, keyring.AppendReply(nil, answer))
-		if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil || turn > 0 {
+		if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil {
+			return
+		}
+		if turn > 0 {
+			if req.Op == keyring.List {
+				g.sendHistory(c, previous)
+			}
 			return
 		}
 		if b, err = wire.ReadFrame(c, nil, maxControl); err != nil {
@@ -91,13 +97,12 @@ func (g *Guard) doAlone(req keyring.Request) keyring.Reply {
 		return keyring.Reply{Err: ErrNoRing.Error()}
 	}
 	next, err := r.Do(req)
-	if err == nil && next != r && g.save != nil {
-		if err = g.save(next); err != nil {
-			next, err = r, fmt.Errorf("the keyring's file cannot be written: %w", err)
+	if err == nil {
+		if err = g.commit(next, g.history.After(req)); err != nil {
+			err = fmt.Errorf("the keyring's file cannot be written: %w", err)
 		}
 	}
-	g.ring.Store(next)
-	reply := keyring.Reply{Keys: next.Keys()}
+	reply := keyring.Reply{Keys: g.Keys()}
 	if err != nil {
 		reply.Err = err.Error()
 	}
@@ -123,7 +128,12 @@ func (g *Guard) Ask(ctx context.Context, n network.Network, to netip.AddrPort, r
 
 // turn sends a request and reads the reply.
 func (g *Guard) turn(c net.Conn, previous keyring.Nonce, req keyring.Request) (keyring.Reply, keyring.Nonce, error) {
-	b, n := g.seal(keyring.Control, previous, keyring.AppendRequest(nil, req))
+	return g.turnUnder(g.ring.Load(), c, previous, req)
+}
+
+// turnUnder is turn with the request encrypted under the primary key of a ring.
+func (g *Guard) turnUnder(r *keyring.Ring, c net.Conn, previous keyring.Nonce, req keyring.Request) (keyring.Reply, keyring.Nonce, error) {
+	b, n := g.sealWith(r, keyring.Control, previous, keyring.AppendRequest(nil, req))
 	if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil {
 		return keyring.Reply{}, n, err
 	}

@@ -183,6 +183,9 @@ func (g *Port) Ask(ctx context.Context, ss []swim.Stream, reply func(swim.Stream
 				defer func() { <-g.asking }()
 				b, err := g.exchange(ctx, s)
 				reply(s.ID, b, err)
+				if err == nil && swim.IsState(s.Data) && g.Guard.Encrypts() {
+					_ = g.Guard.catchUp(ctx, g.net, s.To, g.Guard.ring.Load()) // the next exchange tries again
+				}
 			}()
 		default:
 			go reply(s.ID, nil, errTooManyStreams)
@@ -192,7 +195,11 @@ func (g *Port) Ask(ctx context.Context, ss []swim.Stream, reply func(swim.Stream
 
 // exchange makes one exchange with another member.
 func (g *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
-	b, err := g.exchangeUnder(ctx, s, g.Guard.ring.Load())
+	ring := g.Guard.ring.Load()
+	b, err := g.exchangeUnder(ctx, s, ring)
+	if errors.Is(err, errRefused) && g.Guard.Encrypts() && g.Guard.replacePrimary(ctx, g.net, s.To, ring) {
+		return g.exchangeUnder(ctx, s, g.Guard.ring.Load())
+	}
 	if spare := g.Guard.spare.Load(); spare != nil && errors.Is(err, errRefused) {
 		if b, err := g.exchangeUnder(ctx, s, spare); err == nil {
 			g.Guard.adopt(spare)

@@ -30,8 +30,10 @@ const maxRingFile = 4096
 // read or written.
 //
 // If the agent was away while the cluster changed its keys, the configured key
-// may be the newer one; see Guard.spare.
+// may be the newer one; see Guard.spare. A configured key that was removed is
+// never used.
 func (g *Guard) loadRing(path string, configured keyring.Key) error {
+	removed := g.history.Removed(configured)
 	if path != "" {
 		g.save = func(r *keyring.Ring) error { return writeRing(path, r) }
 		r, err := readRing(path, g.log)
@@ -39,6 +41,10 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 			return err
 		}
 		if r != nil {
+			if removed {
+				g.log.Warn("agent: the configured gossip key was removed from the keyring and is ignored; set encrypt to the current key", "record", g.historyFile)
+				configured = keyring.Key{}
+			}
 			if !configured.IsZero() && configured != r.Primary() {
 				g.log.Info("agent: the keyring's file has another primary key than the configuration; the file counts, unless the others take only the configured key", "file", path)
 			}
@@ -56,6 +62,9 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 	}
 	if configured.IsZero() {
 		return nil
+	}
+	if removed {
+		return fmt.Errorf("keyring: the configured gossip key was removed with 'praetor keyring -remove', and this agent has no other: set encrypt to the current key; if the key has been installed again, delete %s", g.historyFile)
 	}
 	r, err := keyring.New(configured)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 )
 
 // maxFile is the size in bytes of the largest file that is read. The bundle of
@@ -17,6 +18,9 @@ import (
 const maxFile = 4 << 20
 
 var errNoCertificate = errors.New("it has no certificate in PEM form")
+
+// boundary matches the start of a PEM block's first or last line, also if that is cut short.
+var boundary = regexp.MustCompile(`(?m)^-----[BE]`)
 
 func readFile(name string) ([]byte, error) {
 	f, err := os.Open(name)
@@ -31,9 +35,12 @@ func readFile(name string) ([]byte, error) {
 	return b, err
 }
 
-// parse returns the certificates in a PEM text, at least one.
+// parse returns the certificates in a PEM text, at least one. A damaged block is
+// an error, although pem.Decode would skip it.
 func parse(text []byte) (all []*x509.Certificate, err error) {
+	unmatched := len(boundary.FindAllIndex(text, -1))
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		unmatched -= 2
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
@@ -42,6 +49,9 @@ func parse(text []byte) (all []*x509.Certificate, err error) {
 			return nil, fmt.Errorf("certificate %d: %w", len(all)+1, err)
 		}
 		all = append(all, c)
+	}
+	if unmatched > 0 {
+		return nil, errors.New("it has a PEM block that is truncated or corrupt")
 	}
 	if len(all) == 0 {
 		return nil, errNoCertificate

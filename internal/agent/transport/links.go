@@ -84,7 +84,9 @@ func (l *link) run() {
 		select {
 		case m := <-l.queue:
 			idle.Stop()
-			l.session(m)
+			for next := &m; next != nil; {
+				next = l.session(*next)
+			}
 		case <-idle.C:
 			if l.retire() {
 				return
@@ -108,22 +110,29 @@ func (l *link) retire() bool {
 }
 
 // session opens a connection for the message first. It sends messages until the
-// connection breaks or is idle.
-func (l *link) session(first server.PeerMessage) {
+// connection breaks or is idle. If this server's credentials change, it returns the
+// next message, for a new connection.
+func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
+	credentials := l.links.dialer.credentials()
 	ctx, cancel := context.WithTimeout(l.links.ctx, linkDial)
 	raw, err := l.links.dialer.Network.DialContext(ctx, "tcp", first.Addr.String())
 	cancel()
 	if err != nil {
 		l.drop(first)
-		return
+		return nil
 	}
 	defer raw.Close()
 	conn, err := l.links.dialer.Greet(raw, first.Addr, portPeer)
 	if err != nil {
 		l.drop(first)
-		return
+		return nil
 	}
-	defer l.links.lost(l.to)
+	defer conn.Close()
+	defer func() {
+		if next == nil {
+			l.links.lost(l.to)
+		}
+	}()
 	gone := watchClose(conn)
 	go giveUpUnacknowledged(raw, gone)
 	w := bufio.NewWriterSize(conn, 64<<10)
@@ -133,20 +142,23 @@ func (l *link) session(first server.PeerMessage) {
 	for m := first; ; {
 		if m.Addr.IsValid() && m.Addr != first.Addr {
 			l.drop(m) // the server has a new address: connect again for the next message
-			return
+			return nil
 		}
 		conn.SetWriteDeadline(time.Now().Add(sendTimeout))
 		if l.write(w, m) != nil {
-			return
+			return nil
 		}
 		select {
 		case m = <-l.queue:
+			if l.links.dialer.credentials() != credentials && m.Addr == first.Addr {
+				return new(m)
+			}
 		case <-gone:
-			return
+			return nil
 		case <-idle.C:
-			return
+			return nil
 		case <-l.links.ctx.Done():
-			return
+			return nil
 		}
 	}
 }

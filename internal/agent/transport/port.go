@@ -63,7 +63,7 @@ type Port struct {
 	agents    chan struct{} // holds a token for each connection that forwards requests
 
 	mu    sync.Mutex
-	conns map[net.Conn]*trust.Caller // nil until the gate has admitted the caller
+	conns map[net.Conn]struct{}
 	full  limit.Warning
 }
 
@@ -82,14 +82,13 @@ func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Con
 		forwarded: newHandedListener(l.Addr()),
 		slots:     make(chan struct{}, conns),
 		agents:    make(chan struct{}, conns-min(PortReserve, conns/4)),
-		conns:     map[net.Conn]*trust.Caller{},
+		conns:     map[net.Conn]struct{}{},
 	}
 }
 
 // Run accepts connections until ctx ends.
 func (p *Port) Run(ctx context.Context) {
 	go p.requests.Serve(p.forwarded)
-	go p.enforce(ctx)
 	context.AfterFunc(ctx, p.close) // also if the listener fails first
 	for {
 		c := limit.Accept(ctx, p.listener, p.log.With("port", "server"))
@@ -129,7 +128,7 @@ func (p *Port) close() {
 // track records a connection, so that close can close it.
 func (p *Port) track(c net.Conn) (untrack func()) {
 	p.mu.Lock()
-	p.conns[c] = nil
+	p.conns[c] = struct{}{}
 	p.mu.Unlock()
 	return func() {
 		p.mu.Lock()
@@ -161,9 +160,6 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 		raw.Close()
 		return
 	}
-	p.mu.Lock()
-	p.conns[raw] = &who
-	p.mu.Unlock()
 	r := bufio.NewReaderSize(c, 64<<10)
 	c.SetReadDeadline(time.Now().Add(helloTimeout))
 	kind := who.Protocol

@@ -6,10 +6,12 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"praetor/internal/agent/transport/mux"
+	"praetor/internal/agent/trust"
 )
 
 // protocols are the two ways to carry a request to a server's port. Most
@@ -23,6 +25,68 @@ import (
 type protocols struct {
 	frames *mux.Client
 	http2  *http.Transport
+
+	credentials trust.Credentials // that the connections are made with
+	short       sync.WaitGroup    // counts the requests that may use frames
+	closeFrames context.CancelFunc
+}
+
+// connections sends requests with the agent's present credentials. When those
+// change, it moves to new connections and lets the old ones drain. Otherwise,
+// removing the old key or CA would abort requests in flight.
+type connections struct {
+	ctx    context.Context
+	dialer Dialer
+
+	mu      sync.Mutex
+	current *protocols
+}
+
+// Blocking queries keep an old HTTP/2 connection busy for up to drainTime. It is
+// closed within drainCheck after the last one.
+const (
+	drainTime  = 15 * time.Minute
+	drainCheck = 5 * time.Second
+)
+
+func newConnections(ctx context.Context, d Dialer) *connections {
+	return &connections{ctx: ctx, dialer: d}
+}
+
+// RoundTrip implements http.RoundTripper.
+func (c *connections) RoundTrip(req *http.Request) (*http.Response, error) {
+	short := isShort(req)
+	c.mu.Lock()
+	if now := c.dialer.credentials(); c.current == nil || c.current.credentials != now {
+		if c.current != nil {
+			go c.current.drain(c.ctx)
+		}
+		c.current = newProtocols(c.ctx, c.dialer, now)
+	}
+	p := c.current
+	if short {
+		p.short.Add(1)
+		defer p.short.Done()
+	}
+	c.mu.Unlock()
+	if short {
+		return p.overFrames(req)
+	}
+	return p.overHTTP2(req)
+}
+
+// drain closes the connections once their requests have ended.
+func (p *protocols) drain(ctx context.Context) {
+	p.short.Wait()
+	p.closeFrames()
+	for range drainTime / drainCheck {
+		p.http2.CloseIdleConnections()
+		select {
+		case <-time.After(drainCheck):
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // The limits of an HTTP/2 connection.
@@ -34,10 +98,12 @@ const (
 
 // newProtocols returns the protocols to all servers. The connections for frames
 // end with ctx.
-func newProtocols(ctx context.Context, d Dialer) *protocols {
+func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols {
+	ctx, cancel := context.WithCancel(ctx)
 	var http2 http.Protocols
 	http2.SetUnencryptedHTTP2(true)
 	return &protocols{
+		credentials: c, closeFrames: cancel,
 		frames: mux.NewClient(ctx, d.forProtocol(portMux)),
 		http2: &http.Transport{
 			Protocols:          &http2,
@@ -48,11 +114,8 @@ func newProtocols(ctx context.Context, d Dialer) *protocols {
 	}
 }
 
-// RoundTrip implements http.RoundTripper.
-func (p *protocols) RoundTrip(req *http.Request) (*http.Response, error) {
-	if !isShort(req) {
-		return p.overHTTP2(req)
-	}
+// overFrames sends a short request.
+func (p *protocols) overFrames(req *http.Request) (*http.Response, error) {
 	resp, err := p.frames.RoundTrip(req)
 	if errors.Is(err, mux.ErrTooLong) && reads(req) {
 		return p.http2.RoundTrip(req)

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"net/netip"
-	"time"
 
 	"praetor/internal/agent/trust"
 	"praetor/internal/network"
@@ -20,6 +19,16 @@ type Greeter func(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, err
 type Dialer struct {
 	Network network.Network
 	Greet   Greeter
+	// Credentials, if not nil, tells what Greet would use now. After a change, new
+	// requests and messages go over new connections.
+	Credentials func() trust.Credentials
+}
+
+func (d Dialer) credentials() (c trust.Credentials) {
+	if d.Credentials != nil {
+		c = d.Credentials()
+	}
+	return c
 }
 
 // forProtocol returns a function that connects to a server's port. All its errors
@@ -45,7 +54,6 @@ func (d Dialer) forProtocol(protocol byte) func(context.Context, string) (net.Co
 // A Gate decides who may use the server port. [trust.Policy] is one.
 type Gate interface {
 	Accept(net.Conn) (net.Conn, trust.Caller, error)
-	Rule() trust.Rule
 }
 
 // openGate admits everybody, in plain text.
@@ -58,31 +66,5 @@ func (openGate) Accept(c net.Conn) (net.Conn, trust.Caller, error) {
 	return c, trust.Caller{Protocol: first[0]}, err
 }
 
-// Rule implements Gate.
-func (openGate) Rule() trust.Rule { return trust.Rule{} }
-
 // Secure makes all connections pass the gate. Call it before Run.
 func (p *Port) Secure(g Gate) { p.gate = g }
-
-// enforceEvery is how often the open connections are compared with the rule.
-const enforceEvery = time.Second
-
-// enforce closes the connections that were admitted under a weaker rule than
-// the present one, until ctx ends.
-func (p *Port) enforce(ctx context.Context) {
-	for tick := time.Tick(enforceEvery); ; {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			return
-		}
-		p.mu.Lock()
-		rule := p.gate.Rule()
-		for c, who := range p.conns {
-			if who != nil && rule.Check(*who) != nil {
-				c.Close()
-			}
-		}
-		p.mu.Unlock()
-	}
-}

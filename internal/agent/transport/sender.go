@@ -29,7 +29,7 @@ type sender struct {
 }
 
 func newSender(ctx context.Context, d Dialer, log *slog.Logger) *sender {
-	return &sender{ctx: ctx, transport: newProtocols(ctx, d), log: log, epoch: time.Now()}
+	return &sender{ctx: ctx, transport: newConnections(ctx, d), log: log, epoch: time.Now()}
 }
 
 func (s *sender) now() time.Duration { return time.Since(s.epoch) }

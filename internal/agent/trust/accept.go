@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -40,8 +39,22 @@ var placeholder = sync.OnceValues(func() (*tls.Certificate, error) {
 
 // Accept reads the beginning of a connection to the server port. If the caller
 // is admitted, it returns the connection on which the caller's protocol
-// follows. It logs why a caller is refused.
-func (p *Policy) Accept(c net.Conn) (_ net.Conn, who Caller, err error) {
+// follows. That one must be closed, and [Policy.Run] does so once the caller would
+// no longer be admitted. Accept logs why a caller is refused.
+func (p *Policy) Accept(raw net.Conn) (net.Conn, Caller, error) {
+	w := p.open.wrap(raw)
+	c, who, err := p.accept(w)
+	if err == nil {
+		again := who
+		w.watch(func(r Rule) error {
+			p.assess(&again)
+			return r.Check(again)
+		})
+	}
+	return c, who, err
+}
+
+func (p *Policy) accept(c net.Conn) (_ net.Conn, who Caller, err error) {
 	c.SetDeadline(time.Now().Add(handshakeTimeout))
 	defer c.SetDeadline(time.Time{})
 	var first [1]byte
@@ -93,20 +106,12 @@ func (p *Policy) acceptTLS(s session) (Caller, error) {
 		return Caller{}, err
 	}
 	who := Caller{Protocol: hello[0], tls: true}
-	chain := s.ConnectionState().PeerCertificates
-	if who.certificate = pki.Verify(chain, p.current.Load().rpc.pool, x509.ExtKeyUsageClientAuth, time.Now()); who.certificate == nil {
-		who.serverName = chain[0].VerifyHostname(p.serverName())
-		who.anyServer = who.serverName == nil || slices.ContainsFunc(chain[0].DNSNames, func(name string) bool {
-			labels := strings.Split(name, ".")
-			return len(labels) > 2 && strings.EqualFold(name, pki.ServerName(labels[1], p.cfg.DNS.Domain))
-		})
-	}
+	who.presented = presented{chain: s.ConnectionState().PeerCertificates, usage: x509.ExtKeyUsageClientAuth}
 	var answer proof
-	if k, ok := b.keyOf(byCaller, proof(hello[1:]), p.lan.Keys()); ok {
-		who.lanKey, answer = true, b.prove(byServer, k)
-	} else if k, ok := b.keyOf(byCaller, proof(hello[1:]), p.wan.Keys()); ok {
-		who.wanKey, answer = true, b.prove(byServer, k)
+	if k, ok := b.keyOf(byCaller, proof(hello[1:]), slices.Concat(p.lan.Keys(), p.wan.Keys())); ok {
+		who.key, answer = k, b.prove(byServer, k)
 	}
+	p.assess(&who)
 	if err := p.Rule().Check(who); err != nil {
 		text := []byte(err.Error())
 		_, _ = s.Write(wire.AppendFrame(answer[:], text[:min(len(text), maxRefusal)])) // it is refused either way

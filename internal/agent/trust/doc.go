@@ -21,6 +21,12 @@
 // The caller sends nothing more until it has checked the server: its
 // certificate with verify_outgoing, and otherwise its proof.
 //
+// # Revocation
+//
+// Both ends keep what the other has proved, and so does the HTTPS port.
+// [Policy.Run] repeats each connection's admission check against the present keys,
+// CAs, settings and time, and closes the connection if it fails.
+//
 // # Agents that speak only plain text
 //
 // An agent that has a key says so in gossip ([Tag]). Only a live member without

@@ -22,6 +22,13 @@ type Pool struct {
 	Members func() []swim.Member
 }
 
+func (p Pool) primary() (k keyring.Key) {
+	if keys := p.Keys(); len(keys) > 0 {
+		k = keys[0]
+	}
+	return k
+}
+
 // needsPlain reports whether a member runs and cannot prove the key.
 func needsPlain(m swim.Member) bool { return m.State.Live() && m.Tags[Tag] == "" }
 

@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"praetor/internal/agent/pki"
@@ -17,10 +19,11 @@ import (
 )
 
 // GreetLAN begins a connection to the server of this datacenter at addr. It
-// returns the connection on which the protocol follows.
+// returns the connection on which the protocol follows. That one must be closed,
+// and [Policy.Run] does so once the server would no longer be trusted.
 func (p *Policy) GreetLAN(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error) {
 	m, known := p.lan.serverAt(addr)
-	return p.greet(c, protocol, callee{p.serverName(), p.lan.Keys(), known && needsPlain(m)})
+	return p.greet(c, protocol, callee{p.serverName(), p.lan.Keys, known && needsPlain(m)})
 }
 
 // GreetWAN is GreetLAN for a server in the pool of all datacenters.
@@ -29,22 +32,36 @@ func (p *Policy) GreetWAN(c net.Conn, addr netip.AddrPort, protocol byte) (net.C
 	if !known {
 		return nil, errors.New("the server has left the WAN pool")
 	}
-	return p.greet(c, protocol, callee{pki.ServerName(roster.AgentOf(m).Datacenter, p.cfg.DNS.Domain), p.wan.Keys(), needsPlain(m)})
+	return p.greet(c, protocol, callee{pki.ServerName(roster.AgentOf(m).Datacenter, p.cfg.DNS.Domain), p.wan.Keys, needsPlain(m)})
 }
 
 // callee is what a caller knows about a server.
 type callee struct {
-	name  string        // that its certificate must have
-	keys  []keyring.Key // of the pool that both are in
-	plain bool          // it cannot prove a key
+	name  string               // that its certificate must have
+	keys  func() []keyring.Key // of the pool that both are in
+	plain bool                 // it cannot prove a key
 }
 
-func (p *Policy) greet(c net.Conn, protocol byte, to callee) (net.Conn, error) {
-	s := p.current.Load()
-	if !s.VerifyOutgoing && (len(to.keys) == 0 || to.plain && !s.AutoEncrypt) {
-		_, err := c.Write([]byte{protocol})
-		return c, err
+// allowsPlain reports whether a server is called in plain text.
+func (s *settings) allowsPlain(to callee) bool {
+	return !s.VerifyOutgoing && (len(to.keys()) == 0 || to.plain && !s.AutoEncrypt)
+}
+
+func (p *Policy) greet(raw net.Conn, protocol byte, to callee) (net.Conn, error) {
+	s, c := p.current.Load(), p.open.wrap(raw)
+	if s.allowsPlain(to) {
+		if _, err := c.Write([]byte{protocol}); err != nil {
+			return nil, err
+		}
+		c.watch(func(Rule) error {
+			if !p.current.Load().allowsPlain(to) {
+				return errors.New("the connection is in plain text, and this agent now requires TLS")
+			}
+			return nil
+		})
+		return c, nil
 	}
+	server := presented{usage: x509.ExtKeyUsageServerAuth}
 	c.SetDeadline(time.Now().Add(handshakeTimeout))
 	defer c.SetDeadline(time.Time{})
 	if _, err := c.Write([]byte{startTLS}); err != nil {
@@ -53,24 +70,32 @@ func (p *Policy) greet(c net.Conn, protocol byte, to callee) (net.Conn, error) {
 	secure := session{tls.Client(c, &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: s.rpc.own,
 		InsecureSkipVerify: true, // verifyServer checks the certificate, or introduce checks the key
-		VerifyConnection:   func(state tls.ConnectionState) error { return s.verifyServer(state.PeerCertificates, to.name) },
+		VerifyConnection: func(state tls.ConnectionState) error {
+			server.chain = state.PeerCertificates
+			return s.verifyServer(&server, to.name)
+		},
 	})}
-	if err := s.introduce(secure, protocol, to.keys); err != nil {
+	key, err := s.introduce(secure, protocol, to.keys())
+	if err != nil {
 		if _, broken := errors.AsType[*net.OpError](err); broken || errors.Is(err, io.EOF) {
 			err = fmt.Errorf("the server is down, is busy, or is too old for TLS: %w", err)
 		}
 		p.warn("tls: cannot connect to a server", "server", c.RemoteAddr(), "reason", err)
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
+	c.watch(func(Rule) error {
+		s := p.current.Load()
+		return cmp.Or(s.verifyServer(&server, to.name), s.verifyKey(key, to.keys()))
+	})
 	return secure, nil
 }
 
 // verifyServer checks a server's certificate, as far as the settings ask for it.
-func (s *settings) verifyServer(chain pki.Chain, name string) error {
+func (s *settings) verifyServer(server *presented, name string) error {
 	if !s.VerifyOutgoing {
 		return nil
 	}
-	err := pki.Verify(chain, s.rpc.pool, x509.ExtKeyUsageServerAuth, time.Now())
+	chain, err := server.chain, server.verify(&s.rpc)
 	switch {
 	case err != nil && chain[0].Subject.CommonName == placeholderName:
 		return errors.New("this agent has verify_outgoing, and the server has no cert_file")
@@ -84,32 +109,42 @@ func (s *settings) verifyServer(chain pki.Chain, name string) error {
 	return nil
 }
 
+// verifyKey checks the key that a server has proved, unless its certificate counts instead.
+func (s *settings) verifyKey(proved keyring.Key, keys []keyring.Key) error {
+	if s.VerifyOutgoing || len(keys) == 0 || slices.Contains(keys, proved) {
+		return nil
+	}
+	return errors.New("the server does not have this agent's gossip key")
+}
+
 // introduce makes the handshake, exchanges the proofs, and waits until the
-// server has admitted this agent.
-func (s *settings) introduce(c session, protocol byte, keys []keyring.Key) error {
+// server has admitted this agent. It returns the key that the server has proved,
+// if any.
+func (s *settings) introduce(c session, protocol byte, keys []keyring.Key) (proved keyring.Key, err error) {
 	if err := c.Handshake(); err != nil {
-		return err
+		return proved, err
 	}
 	b, err := bindingOf(c.Conn)
 	if err != nil {
-		return err
+		return proved, err
 	}
 	var own, theirs proof
 	if len(keys) > 0 {
 		own = b.prove(byCaller, keys[0])
 	}
 	if _, err := c.Write(append([]byte{protocol}, own[:]...)); err != nil {
-		return err
+		return proved, err
 	}
 	if _, err := io.ReadFull(c, theirs[:]); err != nil {
-		return err
+		return proved, err
 	}
-	if _, ok := b.keyOf(byServer, theirs, keys); !ok && !s.VerifyOutgoing {
-		return errors.New("the server does not have this agent's gossip key")
+	proved, _ = b.keyOf(byServer, theirs, keys)
+	if err := s.verifyKey(proved, keys); err != nil {
+		return proved, err
 	}
 	refusal, err := wire.ReadFrame(c, nil, maxRefusal)
 	if err == nil && len(refusal) > 0 {
 		err = fmt.Errorf("refused: %s", refusal)
 	}
-	return err
+	return proved, err
 }

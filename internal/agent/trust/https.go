@@ -2,6 +2,7 @@ package trust
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"io"
 	"log"
@@ -12,16 +13,25 @@ import (
 )
 
 // HTTPS returns a listener that speaks TLS on l, and offers HTTP/2. Each
-// connection gets the settings of the latest reload.
+// connection gets the settings of the latest reload. [Policy.Run] closes it, with
+// its streams and blocking queries, once its client would no longer be admitted.
 func (p *Policy) HTTPS(l net.Listener) net.Listener {
-	l = wrapping{l, func(c net.Conn) net.Conn { return &lingering{Conn: c} }}
+	l = wrapping{l, func(c net.Conn) net.Conn { return &lingering{watched: p.open.wrap(c)} }}
 	return tls.NewListener(l, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		s := p.current.Load()
 		c := &tls.Config{
 			Certificates: s.https.own, NextProtos: []string{"h2", "http/1.1"},
 			MinVersion: s.HTTPS.MinVersion, CipherSuites: s.HTTPS.Ciphers,
-			VerifyConnection: func(tls.ConnectionState) error { // runs after the usual checks
-				hello.Conn.(*lingering).admitted.Store(true)
+			VerifyConnection: func(state tls.ConnectionState) error { // runs after the usual checks
+				conn := hello.Conn.(*lingering)
+				conn.admitted.Store(true)
+				client := presented{chain: state.PeerCertificates, usage: x509.ExtKeyUsageClientAuth}
+				conn.watch(func(Rule) error {
+					if s := p.current.Load(); s.HTTPS.VerifyIncoming {
+						return client.verify(&s.https)
+					}
+					return nil
+				})
 				return nil
 			},
 		}
@@ -37,19 +47,19 @@ func (p *Policy) HTTPS(l net.Listener) net.Listener {
 // handshake. Closing it with unread data would reset it, and the client would
 // report the reset instead of the reason.
 type lingering struct {
-	net.Conn
+	*watched
 	admitted atomic.Bool
 }
 
 // Close implements net.Conn.
 func (c *lingering) Close() error {
 	if c.admitted.Load() {
-		return c.Conn.Close()
+		return c.watched.Close()
 	}
 	c.SetReadDeadline(time.Now().Add(time.Second))
 	go func() {
 		_, _ = io.Copy(io.Discard, c.Conn) // until the client closes, or the deadline
-		c.Conn.Close()
+		c.watched.Close()
 	}()
 	return nil
 }

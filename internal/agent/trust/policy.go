@@ -1,11 +1,14 @@
 package trust
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +25,7 @@ type Policy struct {
 	lan, wan Pool
 	log      *slog.Logger
 	current  atomic.Pointer[settings]
+	open     watchList
 
 	mu       sync.Mutex
 	warnings map[string]*limit.Warning // by message
@@ -31,6 +35,7 @@ type Policy struct {
 type settings struct {
 	config.TLS
 	https, rpc files
+	digest     [sha256.Size]byte // of all that affects a connection to a server
 }
 
 // files has the certificates for one port.
@@ -39,12 +44,14 @@ type files struct {
 	pool  *x509.CertPool    // of cas
 	own   []tls.Certificate // one or none
 	chain pki.Chain         // of own
+	flaw  error             // why others would reject own, as of the time when it was read
 }
 
 // New reads the certificates of an agent. It returns an error if the agent
 // cannot enforce what the configuration asks for.
 func New(cfg *config.Config, lan, wan Pool, log *slog.Logger) (*Policy, error) {
 	p := &Policy{cfg: cfg, lan: lan, wan: wan, log: log, warnings: map[string]*limit.Warning{}}
+	p.open.conns = map[*watched]struct{}{}
 	t := cfg.TLS
 	err := p.Reload(t)
 	if err != nil && !t.RPC.VerifyIncoming && !t.VerifyOutgoing && !t.AutoEncrypt && !t.ForChecks && len(cfg.HTTPSListen()) == 0 {
@@ -54,8 +61,8 @@ func New(cfg *config.Config, lan, wan Pool, log *slog.Logger) (*Policy, error) {
 	return p, err
 }
 
-// Reload reads the certificates again. New connections use them. After an
-// error, nothing has changed.
+// Reload reads the certificates again. New connections use them, and open
+// ones are checked against them. After an error, nothing has changed.
 func (p *Policy) Reload(t config.TLS) (err error) {
 	s := &settings{TLS: t}
 	if s.rpc, err = readFiles(t.RPC); err != nil {
@@ -69,10 +76,50 @@ func (p *Policy) Reload(t config.TLS) (err error) {
 	if err := p.enforceable(s); err != nil {
 		return err
 	}
+	p.findFlaws(s, time.Now())
+	if old := p.current.Load(); old != nil {
+		if err := cmp.Or(s.rpc.worseThan(old.rpc, t.RPC), s.https.worseThan(old.https, t.HTTPS)); err != nil {
+			return err
+		}
+	}
+	h := sha256.New()
+	fmt.Fprint(h, s.VerifyOutgoing, s.VerifyServerName, s.AutoEncrypt, len(s.rpc.chain))
+	for _, c := range slices.Concat(s.rpc.chain, s.rpc.cas) {
+		h.Write(c.Raw)
+	}
+	h.Sum(s.digest[:0])
 	p.current.Store(s)
 	p.warnOfSettings(s)
 	p.warnOfExpiry(time.Now())
 	return nil
+}
+
+// findFlaws checks the agent's own certificates as the other end would. For the
+// server port it assumes that the others have the same CAs. Callers of the HTTPS
+// port may trust any CA, so there it checks only the dates.
+func (p *Policy) findFlaws(s *settings, now time.Time) {
+	if f := &s.rpc; f.own != nil && f.cas != nil {
+		switch server := p.cfg.Server.Enabled; {
+		case server && s.RPC.VerifyIncoming:
+			f.flaw = pki.VerifyAgent(f.chain, f.pool, now)
+		case server:
+			f.flaw = pki.Verify(f.chain, f.pool, x509.ExtKeyUsageServerAuth, now)
+		case s.VerifyOutgoing:
+			f.flaw = pki.Verify(f.chain, f.pool, x509.ExtKeyUsageClientAuth, now)
+		}
+	}
+	if f := &s.https; f.own != nil {
+		f.flaw = pki.Verify(f.chain, pki.Pool(f.chain[0]), x509.ExtKeyUsageServerAuth, now)
+	}
+}
+
+// worseThan returns an error if f has a flaw and old had none. An agent that was
+// started with a flaw may work nevertheless, and must be able to reload.
+func (f files) worseThan(old files, c config.TLSPort) error {
+	if f.flaw == nil || old.flaw != nil {
+		return nil
+	}
+	return fmt.Errorf("tls: others would reject the certificate %s: %w; replace it, or add its CA to ca_file", c.CertFile, f.flaw)
 }
 
 func readFiles(c config.TLSPort) (f files, err error) {

@@ -9,16 +9,13 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// How often Run looks at what is in force, and at the dates of the certificates.
-const (
-	reportEvery = time.Second
-	expiryEvery = 12 * time.Hour
-)
+// expiryEvery is how often Run warns of certificates that expire.
+const expiryEvery = 12 * time.Hour
 
-// Run logs what is in force, at once and after each change, and warns of
-// certificates that expire, until ctx ends.
+// Run closes connections that are no longer trusted, logs what is in force, at
+// once and after each change, and warns of certificates that expire, until ctx ends.
 func (p *Policy) Run(ctx context.Context) {
-	report, expiry := time.Tick(reportEvery), time.Tick(expiryEvery)
+	review, expiry := time.Tick(reviewEvery), time.Tick(expiryEvery)
 	var said []any
 	for {
 		if now := p.inForce(); !slices.Equal(now, said) {
@@ -26,7 +23,8 @@ func (p *Policy) Run(ctx context.Context) {
 			said = now
 		}
 		select {
-		case <-report:
+		case <-review:
+			p.review()
 		case now := <-expiry:
 			p.warnOfExpiry(now)
 		case <-ctx.Done():

@@ -4,17 +4,43 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"praetor/internal/agent/pki"
+	"praetor/swim/keyring"
 )
 
 // Caller is what a server has found out about the other end of a connection.
 type Caller struct {
 	Protocol byte // what it wants to speak
 
-	tls            bool
+	// What it has proved in the handshake.
+	tls       bool
+	key       keyring.Key // zero: none
+	presented presented
+
+	// What that is worth now; see Policy.assess.
 	lanKey, wanKey bool  // it has proved a key of that pool
 	certificate    error // why it has no certificate from the CA
 	serverName     error // why its certificate is not that of a server of this datacenter
 	anyServer      bool  // its certificate is that of a server of some datacenter
+}
+
+// assess evaluates a caller's proofs against the present keys, CAs and time.
+func (p *Policy) assess(who *Caller) {
+	if !who.tls {
+		return
+	}
+	who.lanKey, who.wanKey = slices.Contains(p.lan.Keys(), who.key), slices.Contains(p.wan.Keys(), who.key)
+	if who.certificate = who.presented.verify(&p.current.Load().rpc); who.certificate != nil {
+		return
+	}
+	leaf := who.presented.chain[0]
+	who.serverName = leaf.VerifyHostname(p.serverName())
+	who.anyServer = who.serverName == nil || slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
+		labels := strings.Split(name, ".")
+		return len(labels) > 2 && strings.EqualFold(name, pki.ServerName(labels[1], p.cfg.DNS.Domain))
+	})
 }
 
 // Raft is the protocol that only the servers of one datacenter may speak.

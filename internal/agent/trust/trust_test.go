@@ -38,7 +38,7 @@ func certificates(t testing.TB) (dir string) {
 		return must(pki.Issue(ca, pki.Request{Name: name + ".consul", Lifetime: life}))
 	}
 	for name, c := range map[string]*tls.Certificate{
-		"ca": ca, "server": issue(ca, "server.dc1", r.Lifetime), "client": issue(ca, "client.dc1", r.Lifetime),
+		"ca": ca, "other": other, "server": issue(ca, "server.dc1", r.Lifetime), "client": issue(ca, "client.dc1", r.Lifetime),
 		"dc2": issue(ca, "server.dc2", r.Lifetime), "foreign": issue(other, "server.dc1", r.Lifetime), "brief": issue(ca, "server.dc1", time.Hour),
 	} {
 		cert, key, err := pki.Encode(c)
@@ -54,7 +54,7 @@ var serverAddr = netip.MustParseAddrPort("127.0.0.1:8300")
 // agent returns the policy that the words describe:
 //
 //	lan=ab, wan=ab   the keys of a pool, one letter each, the primary first
-//	cert=NAME        one of those that certificates has written
+//	cert=, ca=NAME   one of those that certificates has written
 //	in, out, name    verify_incoming, verify_outgoing, verify_server_hostname
 //	auto, lax        auto_encrypt; encrypt_verify_incoming = false
 //	old, dead        the only other member has no Tag; it has failed
@@ -68,7 +68,7 @@ func agent(dir, words string) (*Policy, error) {
 	has := func(k string) bool { _, ok := w[k]; return ok }
 	c := &config.Config{TLS: config.TLS{VerifyOutgoing: has("out") || has("name"), VerifyServerName: has("name"), AutoEncrypt: has("auto")}}
 	c.Node.Datacenter, c.DNS.Domain, c.Encrypt.Incoming, c.Server.Enabled = "dc1", "consul.", !has("lax"), has("server")
-	c.TLS.RPC = config.TLSPort{CAFile: filepath.Join(dir, "ca"), VerifyIncoming: has("in")}
+	c.TLS.RPC = config.TLSPort{CAFile: filepath.Join(dir, cmp.Or(w["ca"], "ca")), VerifyIncoming: has("in")}
 	if has("cert") {
 		c.TLS.RPC.CertFile, c.TLS.RPC.KeyFile = filepath.Join(dir, w["cert"]), filepath.Join(dir, w["cert"])
 	}

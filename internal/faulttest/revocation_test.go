@@ -1,0 +1,325 @@
+package faulttest
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"praetor/internal/agent/pki"
+	"praetor/internal/network"
+)
+
+// closeBound is the documented time within which an agent closes a connection
+// whose key or certificate is no longer valid.
+const closeBound = 2 * time.Second
+
+func TestRevocation(t *testing.T) {
+	keyed := layout{Servers: []int{3}, Encryption: "key", LAN: time.Millisecond}
+	two := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
+	certs := layout{Servers: []int{3}, Encryption: "certificates"}
+	tokens := layout{Servers: []int{3}, Encryption: "none", DownPolicy: "extend-cache"}
+	for _, c := range []struct {
+		name   string
+		layout layout
+		seeds  uint64
+		inject func(*incident)
+	}{
+		{"key rotated while an agent is down", keyed, 6, rotateKeyWithoutOne},
+		{"key rotated with two datacenters", two, 2, rotateKeyWithoutOne},
+		{"key removed with open connections", keyed, 1, removeKeyInUse},
+		{"key rotated under load", keyed, 1, rotateKeyUnderLoad},
+		{"key reinstalled", keyed, 1, reinstallKey},
+		{"key removed without a keyring file", keyed, 1, removeKeyWithoutFile},
+		{"CA removed", certs, 1, removeCAInUse},
+		{"certificate expires", certs, 1, expireCertificateInUse},
+		{"token deleted after an outage", tokens, 1, deleteTokenAfterOutage},
+	} {
+		for seed := range c.seeds {
+			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
+				r := simulate(t, seed, c.layout, func(o *operator) {
+					o.setUp()
+					o.disturb()
+					in := &incident{operator: o, user: o.in(o.dcs[0])}
+					in.leader = in.findLeader()
+					c.inject(in)
+				})
+				if r.failure != nil {
+					t.Error(r.explain())
+				}
+			})
+		}
+	}
+}
+
+// changeKey installs (POST), uses (PUT) or removes (DELETE) a gossip key.
+func (in *incident) changeKey(method, key string) {
+	in.insist(func() { in.send(method, "operator/keyring", object{"Key": key}).ok() })
+}
+
+// replaceKey makes a whole rotation.
+func (in *incident) replaceKey(next string) {
+	in.changeKey("POST", next)
+	in.changeKey("PUT", next)
+	in.changeKey("DELETE", in.key)
+	in.key = next
+}
+
+// awaitFailure waits until all running agents of its datacenter list n as failed.
+func (in *incident) awaitFailure(n *node) {
+	for _, other := range running(n.dc.nodes) {
+		in.within(recoveryTime, func() {
+			in.at(other).get("agent/members?filter=Name=="+n.name).has("*.Status", 4)
+			if n.server && other.server {
+				in.at(other).get("agent/members?wan=1&filter=Name==`"+n.name+"."+n.dc.name+"`").has("*.Status", 4)
+			}
+		})
+	}
+}
+
+// lacksKey checks that a key is in none of the node's keyring files.
+func (in *incident) lacksKey(n *node, key string) {
+	for _, file := range []string{"local.keyring", "remote.keyring"} {
+		if b, _ := os.ReadFile(n.path("data", "serf", file)); strings.Contains(string(b), key) {
+			in.checks(revoked).failf("%s has the removed key in %s", n, file)
+		}
+	}
+}
+
+// rotateKeyWithoutOne replaces the gossip key while an agent misses the last one, two or
+// three steps. Then the datacenter restarts, with the old key in every configuration.
+func rotateKeyWithoutOne(in *incident) {
+	old, next, away, missed := in.key, in.newKey(), in.expendable(), int(in.seed%3)
+	for step, method := range []string{"POST", "PUT", "DELETE"} {
+		if step == missed {
+			in.crash(away)
+			in.awaitFailure(away)
+		}
+		if method != "DELETE" {
+			in.changeKey(method, next)
+		}
+	}
+	in.insist(func() {
+		r := in.send("DELETE", "operator/keyring", object{"Key": old})
+		if r.status != 500 || !strings.Contains(r.body, away.name+": failed") {
+			in.checks(revoked).failf("%v; want an error that names %s, which still has the key", r, away)
+		}
+	})
+	in.key = next
+	others := without(in.dc.nodes, away)
+	for _, n := range others {
+		n.kill()
+	}
+	away.config["encrypt"] = old
+	for _, n := range slices.Insert(shuffled(in.rng, others), pick(in.rng, 0, 0, in.rng.IntN(len(others))), away) {
+		n.config["encrypt"] = old
+		in.note("  start %s", n)
+		n.start()
+		in.sleep(pick(in.rng, 50*time.Millisecond, 4*time.Second))
+	}
+	in.sleep(5 * time.Second)
+	for _, n := range without(in.nodes, away) {
+		in.lacksKey(n, old)
+	}
+	if missed == 0 { // it has never had the new key
+		away.kill()
+		away.config["encrypt"] = next
+		away.start()
+	}
+	in.operator.awaitHealth()
+	in.within(time.Minute, func() { in.lacksKey(away, old) })
+	in.checks(revoked).shunned(in.guest(in.dc, true, func(n *node) {
+		n.config["encrypt"], n.config["retry_join"] = old, []string{away.addr.String()}
+		n.config["retry_join_wan"] = []string{away.addr.String(), "dc1.test"}
+	}), true)
+	in.changeKey("DELETE", old)
+}
+
+// removeKeyInUse rotates the key without a client agent that is cut off from gossip, but
+// keeps its connections to the servers.
+func removeKeyInUse(in *incident) {
+	n := in.dc.nodes[len(in.dc.nodes)-1]
+	in.at(n).put("kv/a", "")
+	in.partition([]*node{n}, without(in.nodes, n), 8301)
+	in.user = in.at(in.leader)
+	in.within(recoveryTime, func() { in.get("agent/members?filter=Name=="+n.name).has("*.Status", 4) })
+	in.put("agent/force-leave/"+n.name, nil)
+	in.replaceKey(in.newKey())
+	in.sleep(closeBound)
+	in.isShutOut(n)
+}
+
+// rotateKeyUnderLoad checks that closing the connections of the old key fails no write.
+func rotateKeyUnderLoad(in *incident) {
+	end := time.Now().Add(2 * closeBound)
+	in.hurried().concurrently(len(in.nodes)+1, func(u *user, i int) {
+		if i == len(in.nodes) {
+			u.sleep(time.Second)
+			(&incident{user: u}).replaceKey(u.newKey())
+			return
+		}
+		for time.Now().Before(end) {
+			u.at(in.nodes[i]).checks(available).send("PUT", "kv/load", "").ok()
+		}
+	})
+}
+
+// reinstallKey returns to a removed key. An agent that has seen only the removal must
+// not undo that.
+func reinstallKey(in *incident) {
+	first, second, away := in.key, in.newKey(), in.expendable()
+	in.replaceKey(second)
+	in.crash(away)
+	in.awaitFailure(away)
+	in.changeKey("POST", first)
+	away.start()
+	in.operator.awaitHealth()
+	in.changeKey("PUT", first)
+	in.changeKey("DELETE", second)
+	in.powerOff(in.nodes...)
+	in.operator.restartAll()
+	in.operator.awaitHealth()
+	in.get("operator/keyring").has("*.Keys.@", first, first)
+}
+
+// removeKeyWithoutFile checks that an agent with disable_keyring_file does not start with
+// a removed key.
+func removeKeyWithoutFile(in *incident) {
+	n := in.expendable()
+	n.kill()
+	n.config["disable_keyring_file"] = true
+	n.start()
+	in.operator.awaitHealth()
+	in.replaceKey(in.newKey())
+	n.kill()
+	n.mayExit.Store(true)
+	if n.start(); n.up() {
+		in.checks(revoked).failf("%s starts with the removed key", n)
+	}
+	n.config["encrypt"] = in.key
+	n.start()
+	in.operator.awaitHealth()
+}
+
+// isShutOut checks that the servers serve no request of a client agent.
+func (in *incident) isShutOut(n *node) {
+	for _, r := range []*response{in.at(n).send("PUT", "kv/shut-out", ""), in.at(n).send("GET", "kv/ready?stale&index=1", nil)} {
+		if r.status == 200 {
+			in.checks(revoked).failf("%v; the credentials of %s are no longer valid", r, n)
+		}
+	}
+}
+
+// connectedClient returns a client agent that has both kinds of connection to a server.
+func (in *incident) connectedClient() *node {
+	n := in.dc.nodes[len(in.dc.nodes)-1]
+	in.insist(func() { in.at(n).put("kv/ready", "") })
+	in.insist(func() { in.at(n).get("kv/ready?index=1").ok() })
+	return n
+}
+
+// keepAlive opens an HTTPS connection with a client certificate, and makes a request.
+// The returned function checks that the agent has closed the connection.
+func (in *incident) keepAlive(n *node, cert *tls.Certificate) (isClosed func()) {
+	ctx, cancel := context.WithTimeout(in.ctx, time.Second)
+	defer cancel()
+	conn, err := network.DialTLS(ctx, in.users, n.addr.String()+":8501", &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{*cert}})
+	if err == nil {
+		err = requestOn(conn)
+	}
+	if err != nil {
+		in.failf("HTTPS at %s: %v", n, err)
+	}
+	return func() {
+		defer conn.Close()
+		if requestOn(conn) == nil {
+			in.checks(revoked).failf("%s serves an open HTTPS connection whose certificate is no longer valid", n)
+		}
+	}
+}
+
+func requestOn(conn net.Conn) error {
+	conn.SetDeadline(time.Now().Add(10 * time.Second))
+	fmt.Fprint(conn, "GET /v1/status/leader HTTP/1.1\r\nHost: agent\r\n\r\n")
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err == nil {
+		_, err = io.Copy(io.Discard, resp.Body)
+	}
+	return err
+}
+
+// removeCAInUse moves all agents but one client to a new CA. That client trusts both, so
+// only the servers can end its connections.
+func removeCAInUse(in *incident) {
+	in.addCA()
+	for _, n := range in.nodes {
+		n.installCAs()
+		in.reload(n)
+	}
+	behind := in.connectedClient()
+	others := without(in.nodes, behind)
+	for _, n := range others {
+		n.installCertificates()
+		in.reload(n)
+	}
+	isClosed := in.keepAlive(in.anyOf(others), in.userCert)
+	in.pkiMu.Lock()
+	in.cas = in.cas[len(in.cas)-1:]
+	in.userCert = issue(in.cas[0], "user")
+	in.pkiMu.Unlock()
+	for _, n := range others {
+		n.installCAs()
+		in.reload(n)
+	}
+	in.sleep(closeBound)
+	isClosed()
+	in.isShutOut(behind)
+	behind.installCertificates()
+	in.reload(behind)
+	in.sleep(closeBound)
+}
+
+// expireCertificateInUse lets the certificates of a client agent and of a user expire.
+func expireCertificateInUse(in *incident) {
+	n, life := in.dc.nodes[len(in.dc.nodes)-1], 15*time.Second
+	brief := must(pki.Issue(in.cas[len(in.cas)-1], pki.Request{Name: "client." + in.dc.name + ".consul", Lifetime: life}))
+	cert, key, err := pki.Encode(brief)
+	check(err)
+	files := n.config["tls"].(object)["defaults"].(object)
+	files["cert_file"], files["key_file"] = n.writeFile(cert, "brief.pem"), n.writeFile(key, "brief-key.pem")
+	in.reload(n)
+	in.connectedClient()
+	isClosed := in.keepAlive(in.anyOf(in.dc.servers), brief)
+	in.sleep(time.Until(brief.Leaf.NotAfter) + closeBound)
+	isClosed()
+	in.isShutOut(n)
+	n.kill() // without a server, it could not check the token of a reload
+	n.installCertificates()
+	n.start()
+}
+
+// deleteTokenAfterOutage deletes a token that a client agent has cached, after that
+// agent's last lookup of any token has failed.
+func deleteTokenAfterOutage(in *incident) {
+	const atAgent = 2 // the use that the agent itself checks
+	n, primary := in.dc.nodes[len(in.dc.nodes)-1], in.in(in.dcs[0]).locally()
+	secret := primary.grant(readEverything)
+	holder := in.at(n).as(secret)
+	in.insist(func() { holder.get(uses[atAgent].path).ok() })
+	heal := in.partition([]*node{n}, in.dc.servers, 8300)
+	in.at(n).as(in.random.UUID()).works(atAgent)
+	heal()
+	in.insist(func() { primary.delete("acl/token/" + accessorOf(secret)) })
+	in.sleep(staleConnections + tokenTTL + revocationSlack)
+	if r, works := holder.works(atAgent); works && in.DownPolicy != "async-cache" {
+		in.checks(revoked).failf("%v; the token was deleted more than acl.token_ttl ago", r)
+	}
+}

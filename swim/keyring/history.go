@@ -1,0 +1,138 @@
+package keyring
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"praetor/internal/wire"
+)
+
+// History records which keys have been removed, without containing them. It is
+// immutable, and the zero value is empty.
+//
+// Each key has a count of its removals and reinstallations, so an odd count means
+// that it is removed. Of two counts the higher one is the later, and members
+// converge in whatever order they compare their histories (a causal-length set).
+type History struct{ records []record } // the least recently changed first
+
+type record struct {
+	digest digest
+	count  uint64
+}
+
+// digest identifies a key. Keys are random, so it does not help to guess one.
+type digest [16]byte
+
+const (
+	// maxRecords is how many keys a history covers. Beyond that, the oldest is forgotten.
+	maxRecords = 1024
+	// MaxHistory bounds an encoded History, in bytes.
+	MaxHistory = 8 + maxRecords*(1+len(digest{})+10)
+
+	historyVersion = 1
+)
+
+func (k Key) digest() digest {
+	sum := sha256.Sum256([]byte("praetor removed key 1: " + k.secret))
+	return digest(sum[:len(digest{})])
+}
+
+func (h History) count(d digest) uint64 {
+	for _, r := range h.records {
+		if r.digest == d {
+			return r.count
+		}
+	}
+	return 0
+}
+
+func (h History) with(r record) History {
+	rest := slices.DeleteFunc(slices.Clone(h.records), func(old record) bool { return old.digest == r.digest })
+	return History{append(rest[max(0, len(rest)-maxRecords+1):], r)}
+}
+
+// Removed reports whether k has been removed, and not installed again since.
+func (h History) Removed(k Key) bool { return h.count(k.digest())%2 == 1 }
+
+// Equal reports whether two histories have the same records in the same order.
+func (h History) Equal(other History) bool { return slices.Equal(h.records, other.records) }
+
+// After returns the history after a request has been applied.
+func (h History) After(req Request) History {
+	if removed := h.Removed(req.Key); req.Op == Remove && !removed || req.Op == Install && removed {
+		d := req.Key.digest()
+		return h.with(record{d, h.count(d) + 1})
+	}
+	return h
+}
+
+// CatchUp returns a member's ring and history after it has learned the keys (the
+// primary first) and the history of a peer. It applies the removals and
+// reinstallations that the member has missed. If its primary key is among the
+// removed ones, the peer's takes its place. If nothing changes, the ring is r itself.
+func (r *Ring) CatchUp(own History, peerKeys []Key, peer History) (*Ring, History) {
+	merged := own
+	for _, rec := range peer.records {
+		known := merged.count(rec.digest)
+		// Two full histories must not keep displacing each other's records.
+		fits := known > 0 || len(merged.records) < maxRecords ||
+			slices.ContainsFunc(r.keys, func(s sealer) bool { return s.key.digest() == rec.digest })
+		if rec.count > known && fits {
+			merged = merged.with(rec)
+		}
+	}
+	keys := r.Keys()
+	if merged.Removed(keys[0]) {
+		if len(peerKeys) == 0 || merged.Removed(peerKeys[0]) {
+			return r, own // no other key is known to work
+		}
+		keys[0] = peerKeys[0]
+	}
+	for _, k := range peerKeys {
+		if own.Removed(k) {
+			keys = append(keys, k) // it stays only if the peer has seen it reinstalled
+		}
+	}
+	next, err := New(slices.DeleteFunc(keys, merged.Removed)...)
+	switch {
+	case err != nil: // too many keys
+		return r, own
+	case slices.Equal(next.Keys(), r.Keys()):
+		return r, merged
+	}
+	return next, merged
+}
+
+// AppendHistory appends the encoded form of a history.
+func AppendHistory(dst []byte, h History) []byte {
+	dst = wire.AppendUvarint(append(dst, historyVersion), uint64(len(h.records)))
+	for _, r := range h.records {
+		dst = wire.AppendUvarint(wire.AppendString(dst, string(r.digest[:])), r.count)
+	}
+	return dst
+}
+
+// DecodeHistory is the inverse of AppendHistory.
+func DecodeHistory(b []byte) (h History, err error) {
+	r := wire.NewReader(b)
+	if v := r.Byte(); v != historyVersion {
+		r.Fail(fmt.Errorf("%w: version %d", wire.ErrValue, v))
+	}
+	n := r.Count(2 + len(digest{}))
+	if n > maxRecords {
+		r.Fail(fmt.Errorf("%w: %d records, at most %d", wire.ErrTooLong, n, maxRecords))
+	}
+	for i := 0; i < n && r.Err() == nil; i++ {
+		var rec record
+		if got := copy(rec.digest[:], r.Bytes(len(rec.digest))); got != len(rec.digest) {
+			r.Fail(fmt.Errorf("%w: a digest of %d bytes", wire.ErrValue, got))
+		}
+		rec.count = r.Uvarint()
+		h.records = append(h.records, rec)
+	}
+	if err := r.Close(); err != nil {
+		return History{}, fmt.Errorf("keyring: decode history: %w", err)
+	}
+	return h, nil
+}
