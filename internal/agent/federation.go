@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/durable"
+	"praetor/internal/agent/trust"
 	"praetor/internal/roster"
 	"praetor/internal/slowlock"
 	"praetor/internal/wan"
@@ -72,9 +73,27 @@ func (f *federation) keep(ctx context.Context, turn uint64) {
 	f.driver.Post(ctx, func(now time.Duration) { f.driver.server.SetTags(now, f.neighborTags(turn)) })
 }
 
+// refreshTags gossips this server's tags again after a reload.
+func (a *Agent) refreshTags(ctx context.Context) {
+	var turn uint64
+	if f := a.federation; f != nil {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		turn = f.turn
+	}
+	a.driver.Post(ctx, func(now time.Duration) {
+		if tags := a.neighborTags(turn); tags[trust.TagDemands] != a.driver.server.Self().Tags[trust.TagDemands] {
+			a.driver.server.SetTags(now, tags)
+		}
+	})
+}
+
 // neighborTags returns the tags that the other servers of the datacenter need.
 func (a *Agent) neighborTags(turn uint64) map[string]string {
 	tags := a.withTLSTag(map[string]string{tagACL: a.aclTag()})
+	if demands := a.trust.Demands(); demands != "" {
+		tags[trust.TagDemands] = demands
+	}
 	if a.cfg.Ports.SerfWAN <= 0 {
 		return tags
 	}

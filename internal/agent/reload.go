@@ -48,6 +48,9 @@ func (a *Agent) Reload(ctx context.Context) error {
 		a.log.Error("agent: reload failed, all stays as it was", "error", err)
 		return err
 	}
+	if a.driver != nil {
+		a.refreshTags(ctx)
+	}
 	merged, more := config.Reload(a.cfg, next)
 	for _, w := range append(warnings, more...) {
 		a.log.Warn("agent: " + w)

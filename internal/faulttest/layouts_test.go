@@ -47,6 +47,7 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"a laggard restarts alone", three, 1, restartLaggard},
 		{"weaker agents", secure, 6, startWeakerAgent},
 		{"all servers forget ACLs", layout{Servers: []int{3}, Encryption: "key", DownPolicy: "deny"}, 1, forgetACLs},
+		{"weaker gossip and TLS", secure, 1, forgetVerification},
 		{"initial TTL status", layout{Servers: []int{1}, Encryption: "none"}, 8, restartBeforeReport},
 	} {
 		for seed := range c.seeds {

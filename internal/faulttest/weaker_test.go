@@ -81,3 +81,25 @@ func forgetACLs(in *incident) {
 	restart(func(config object) { delete(config, "acl") })
 	u.at(in.leader).as("").send("GET", "kv/"+baselineKey, nil).ok()
 }
+
+// forgetVerification restarts agents without the settings that keep strangers out.
+func forgetVerification(in *incident) {
+	for _, n := range []*node{in.dc.servers[0], in.dc.nodes[len(in.dc.nodes)-1]} {
+		n.stop()
+		n.config["encrypt_verify_incoming"] = false
+		n.config["tls"].(object)["internal_rpc"] = object{"verify_incoming": false}
+		n.start()
+	}
+	in.operator.awaitHealth()
+	for _, n := range []*node{in.dc.servers[0], in.dc.nodes[len(in.dc.nodes)-1]} {
+		guest := in.guest(in.dc, false, func(g *node) {
+			delete(g.config, "encrypt")
+			g.config["retry_join"] = []any{n.addr}
+		})
+		in.sleep(3 * time.Second)
+		if r := in.at(n).get("agent/members"); strings.Contains(r.body, guest.name) {
+			in.checks(authorized).failf("%v; %s has no key", r, guest)
+		}
+		guest.kill()
+	}
+}

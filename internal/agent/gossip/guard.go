@@ -35,6 +35,7 @@ type Guard struct {
 	// agents get a key, SendClear and TakeClear. Then SendClear is removed from
 	// all of them, and then TakeClear.
 	sendClear, takeClear bool
+	rejectClear          atomic.Bool               // overrides takeClear
 	twin                 *Guard                    // guards this agent's other pool; its ring changes with this one; may be nil
 	save                 func(*keyring.Ring) error // writes a new ring to disk; nil if it is kept in memory only
 	random               entropy.Source
@@ -86,6 +87,13 @@ func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 		return nil, err
 	}
 	return g, g.loadRing(e.File, e.Key)
+}
+
+// RejectClear overrides Encryption.TakeClear, in both pools, while yes is true.
+func (g *Guard) RejectClear(yes bool) {
+	if g.rejectClear.Store(yes); g.twin != nil {
+		g.twin.rejectClear.Store(yes)
+	}
 }
 
 // NewTwin returns the guard of the agent's other pool. That pool is encrypted
@@ -181,7 +189,7 @@ func (g *Guard) open(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byt
 func (g *Guard) openWith(r *keyring.Ring, kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce, error) {
 	_, sealed := keyring.IsSealed(b)
 	switch {
-	case !sealed && kind != keyring.Control && (r == nil || g.takeClear):
+	case !sealed && kind != keyring.Control && (r == nil || g.takeClear && !g.rejectClear.Load()):
 		return b, keyring.Nonce{}, nil
 	case r == nil && sealed:
 		return nil, keyring.Nonce{}, &refusal{dropNoKey, "it is encrypted, and this agent has no key: start it with -encrypt"}

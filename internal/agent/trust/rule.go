@@ -60,8 +60,13 @@ type Rule struct {
 // Rule returns the rule that is in force now. It changes with a reload, and
 // with the members.
 func (p *Policy) Rule() Rule {
-	if s := p.current.Load(); s.RPC.VerifyIncoming {
-		return Rule{certificate: true, serverName: s.VerifyServerName, orKey: s.AutoEncrypt}
+	s, peers := p.current.Load(), demanded(p.lan.Members())
+	serverName := s.VerifyServerName || strings.Contains(peers, demandsName)
+	switch {
+	case s.RPC.VerifyIncoming:
+		return Rule{certificate: true, serverName: serverName, orKey: s.AutoEncrypt}
+	case strings.Contains(peers, demandsCertificate) && len(s.rpc.cas) > 0:
+		return Rule{certificate: true, serverName: serverName, orKey: s.AutoEncrypt || strings.Contains(peers, acceptsKeyInstead)}
 	}
 	return Rule{key: p.whyOpen() == ""}
 }
@@ -71,7 +76,7 @@ func (p *Policy) whyOpen() string {
 	switch {
 	case !p.HasKey():
 		return "neither encrypt nor verify_incoming is set"
-	case !p.cfg.Encrypt.Incoming:
+	case !p.cfg.Encrypt.Incoming && !DemandsKey(p.lan.Members()):
 		return "encrypt_verify_incoming is false"
 	}
 	for _, pool := range []Pool{p.lan, p.wan} {

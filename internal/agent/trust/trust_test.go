@@ -58,6 +58,7 @@ var serverAddr = netip.MustParseAddrPort("127.0.0.1:8300")
 //	in, out, name    verify_incoming, verify_outgoing, verify_server_hostname
 //	auto, lax        auto_encrypt; encrypt_verify_incoming = false
 //	old, dead        the only other member has no Tag; it has failed
+//	peer=kc          the other member's TagDemands
 //	server           this agent checks its own certificate as a server does
 func agent(dir, words string) (*Policy, error) {
 	w := map[string]string{}
@@ -72,7 +73,7 @@ func agent(dir, words string) (*Policy, error) {
 	if has("cert") {
 		c.TLS.RPC.CertFile, c.TLS.RPC.KeyFile = filepath.Join(dir, w["cert"]), filepath.Join(dir, w["cert"])
 	}
-	m := swim.Member{Addr: serverAddr, State: swim.Alive, Tags: map[string]string{"port": "8300", "dc": "dc2", Tag: "1"}}
+	m := swim.Member{Addr: serverAddr, State: swim.Alive, Tags: map[string]string{"port": "8300", "dc": "dc2", Tag: "1", TagDemands: w["peer"]}}
 	if has("old") {
 		delete(m.Tags, Tag)
 	}
@@ -138,6 +139,11 @@ func TestWhoMayConnect(t *testing.T) {
 			{"lan=a old auto", "", "request", "server does not have"},
 			{"out old", "", "request", "server has no cert_file"},
 			{"", strict + " lan=a old", "request", "needs verify_outgoing"},
+
+			{"", "lan=a lax peer=k", "raft", "takes only TLS"},
+			{"out lan=a", "lan=a cert=server peer=kc", "request", "no certificate was shown"},
+			{"out lan=a", "lan=a cert=server peer=kca", "request", "TLS"},
+			{"out cert=client", "cert=server in peer=cn", "raft", "may speak Raft"},
 
 			{strict, strict, "raft", "TLS"},
 			{"name cert=client", strict, "request", "TLS"},
