@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"time"
 
 	"praetor/internal/agent/durable"
 	"praetor/internal/network"
@@ -68,6 +69,12 @@ func (g *Guard) commit(next *keyring.Ring, history keyring.History) error {
 	return nil
 }
 
+func (g *Guard) wasRemoved(k keyring.Key) bool {
+	g.change.Lock()
+	defer g.change.Unlock()
+	return g.history.Removed(k)
+}
+
 // sendHistory writes the frame that follows the reply with the given nonce.
 func (g *Guard) sendHistory(c net.Conn, reply keyring.Nonce) {
 	g.change.Lock()
@@ -96,7 +103,7 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 	if err != nil {
 		return err
 	}
-	if b, _, err = g.open(keyring.Control, nonce, b); err != nil {
+	if b, _, err = g.openWith(under, keyring.Control, nonce, b); err != nil {
 		return err
 	}
 	theirs, err := keyring.DecodeHistory(b)
@@ -108,6 +115,7 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 	r := g.ring.Load()
 	next, history := r.CatchUp(g.history, reply.Keys, theirs)
 	if next != r {
+		g.spare.Store(nil) // it was made from the old ring
 		g.log.Info("gossip: applying keyring changes that this agent has missed", "from", to)
 	}
 	if err := g.commit(next, history); err != nil {
@@ -119,12 +127,15 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 
 // replacePrimary is for a member that has rejected this agent's primary key,
 // perhaps because it was removed. It tries to catch up under each of the other
-// keys, and reports whether the primary key has changed.
+// keys, including the configured one, and reports whether the primary key has changed.
 func (g *Guard) replacePrimary(ctx context.Context, n network.Network, to netip.AddrPort, rejected *keyring.Ring) bool {
 	for _, k := range rejected.Keys()[1:] {
 		if other, err := rejected.Do(keyring.Request{Op: keyring.Use, Key: k}); err == nil && g.catchUp(ctx, n, to, other) == nil {
 			break
 		}
+	}
+	if late := g.lateSpare; late != nil && g.ring.Load() == rejected && time.Now().Before(g.lateUntil) && !rejected.Has(late.Primary()) && !g.wasRemoved(late.Primary()) {
+		_ = g.catchUp(ctx, n, to, late) // the caller reports the rejection
 	}
 	return g.ring.Load().Primary() != rejected.Primary()
 }

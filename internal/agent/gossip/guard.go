@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"praetor/internal/agent/limit"
 	"praetor/internal/entropy"
@@ -31,6 +32,11 @@ type Guard struct {
 	// an old configuration could form a group after a power failure under a key
 	// that was removed.
 	spare atomic.Pointer[keyring.Ring]
+	// lateSpare is spare, kept until lateUntil. Agents that missed the same
+	// rotation may find each other first, and drop their spares. They still take
+	// the configured key from a member whose history says that theirs was removed.
+	lateSpare *keyring.Ring
+	lateUntil time.Time
 	// These two serve to encrypt a running cluster step by step. First, all
 	// agents get a key, SendClear and TakeClear. Then SendClear is removed from
 	// all of them, and then TakeClear.
@@ -91,7 +97,7 @@ func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 // NewTwin returns the guard of the agent's other pool. That pool is encrypted
 // if this one is, and its keys change together with those of this one.
 func (g *Guard) NewTwin(e Encryption, log *slog.Logger) (_ *Guard, err error) {
-	if r := g.ring.Load(); r != nil && (e.Key.IsZero() || g.history.Removed(e.Key)) {
+	if r := g.ring.Load(); r != nil && (e.Key.IsZero() || g.wasRemoved(e.Key)) {
 		e.Key = r.Primary()
 	}
 	g.twin, err = NewGuard(e, log)

@@ -131,7 +131,7 @@ func (g *Guard) turn(c net.Conn, previous keyring.Nonce, req keyring.Request) (k
 	return g.turnUnder(g.ring.Load(), c, previous, req)
 }
 
-// turnUnder is turn with the request encrypted under the primary key of a ring.
+// turnUnder is turn with the keys of a given ring.
 func (g *Guard) turnUnder(r *keyring.Ring, c net.Conn, previous keyring.Nonce, req keyring.Request) (keyring.Reply, keyring.Nonce, error) {
 	b, n := g.sealWith(r, keyring.Control, previous, keyring.AppendRequest(nil, req))
 	if _, err := c.Write(wire.AppendFrame(nil, b)); err != nil {
@@ -141,7 +141,7 @@ func (g *Guard) turnUnder(r *keyring.Ring, c net.Conn, previous keyring.Nonce, r
 	if err != nil {
 		return keyring.Reply{}, n, fmt.Errorf("no answer about keys; its log says why: %w", err)
 	}
-	plain, n, err := g.open(keyring.Control, n, b)
+	plain, n, err := g.openWith(r, keyring.Control, n, b)
 	if err != nil {
 		return keyring.Reply{}, n, err
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"time"
 
 	"praetor/internal/agent/durable"
 	"praetor/swim/keyring"
@@ -22,6 +23,9 @@ const (
 
 // maxRingFile is the size in bytes of the largest keyring file that is read.
 const maxRingFile = 4096
+
+// lateSpareFor is how long after the start Guard.lateSpare is tried.
+const lateSpareFor = 10 * time.Minute
 
 // loadRing loads the guard's keys. Those in the file take precedence over the
 // configured key, because the cluster may have changed its keys since the agent
@@ -55,6 +59,7 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 					return err
 				}
 				g.spare.Store(spare)
+				g.lateSpare, g.lateUntil = spare, time.Now().Add(lateSpareFor)
 			}
 			g.ring.Store(r)
 			return nil

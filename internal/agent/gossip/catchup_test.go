@@ -1,0 +1,36 @@
+package gossip
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"praetor/internal/network"
+	"praetor/swim/keyring"
+)
+
+// Two agents missed a rotation, and were given the new key. That they understand
+// each other must not keep them on the old one.
+func TestAgentsThatMissedTheSameRotationCatchUp(t *testing.T) {
+	old, next := testKey(t, 1), testKey(t, 2)
+	member, _ := testGuard(t, "dc1", next, old)
+	member.Do(keyring.Request{Op: keyring.Remove, Key: old})
+
+	path := filepath.Join(t.TempDir(), RingLAN)
+	other, _ := testGuard(t, "dc1", old)
+	if err := writeRing(path, other.ring.Load()); err != nil {
+		t.Fatal(err)
+	}
+	g, err := NewGuard(Encryption{Label: "dc1", Key: next, File: path, HistoryFile: path + HistorySuffix}, other.log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, _ := other.seal(keyring.Datagram, keyring.Nonce{}, []byte("\x01gossip"))
+	if _, ok := g.datagram(somebody, b); !ok {
+		t.Fatal("the other agent was not understood")
+	}
+	g.replacePrimary(t.Context(), network.System, controlPort(t, member), g.ring.Load())
+	if !slices.Equal(g.Keys(), []keyring.Key{next}) {
+		t.Errorf("it has %d keys; the old one: %t", len(g.Keys()), g.ring.Load().Has(old))
+	}
+}
