@@ -30,6 +30,8 @@ func methodShape(c *call, _ *acl.State, stored *acl.AuthMethod) *acl.AuthMethod 
 			config[key] = redacted
 		} else if text, ok := value.(string); ok && strings.Contains(text, "://") {
 			config[key] = redact.URL(text)
+		} else if ok && key == "Host" { // its scheme is optional
+			config[key] = strings.TrimPrefix(redact.URL("https://"+text), "https://")
 		}
 	}
 	m := *stored

@@ -12,9 +12,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/durable"
-	"praetor/internal/roster"
 	"praetor/internal/state"
-	"praetor/swim"
 )
 
 // An agent that is started with weaker ACL settings than its cluster must not open
@@ -28,25 +26,13 @@ import (
 // A failed server counts until it is removed, or a crash would open the cluster.
 const tagACL = "acl"
 
-// strictness orders the values of tagACL.
-type strictness int32
-
-const (
-	aclOff     strictness = iota
-	aclUnknown            // the server runs an older release, which has no tag
-	aclAllow
-	aclDeny
-)
-
-var strictnessOf = map[string]strictness{"off": aclOff, "": aclUnknown, "allow": aclAllow, "deny": aclDeny}
-
 // fileGuarded, in a server's data directory, records that its cluster checks tokens.
 const fileGuarded = "acl-in-use"
 
 // aclMode is what an agent knows about its cluster's access control.
 type aclMode struct {
-	servers atomic.Int32 // the highest strictness of the other servers
-	guarded atomic.Bool  // fileGuarded exists
+	blank   bool        // the server had no log at its start
+	guarded atomic.Bool // fileGuarded exists
 }
 
 // aclTag returns this agent's value of tagACL.
@@ -57,22 +43,8 @@ func (a *Agent) aclTag() string {
 	return a.cfg.ACL.DefaultPolicy
 }
 
-// noteACLModes is called on the pool's loop when the members have changed.
-func (a *Agent) noteACLModes(members []swim.Member) {
-	highest := aclOff
-	for _, m := range members {
-		if m.Tags[roster.TagRole] == roster.RoleServer && m.ID != a.id && !m.State.Gone() {
-			highest = max(highest, strictnessOf[m.Tags[tagACL]])
-		}
-	}
-	was := strictness(a.aclMode.servers.Swap(int32(highest)))
-	if highest == aclDeny && was != aclDeny && a.aclTag() != "deny" && (a.cfg.ACL.Enabled || a.adoptsACLs()) {
-		a.log.Warn("acl: a server has default_policy deny, so this agent denies by default too; give it the same acl settings, or -secure")
-	}
-}
-
 // serversDeny reports whether another server has default_policy deny.
-func (a *Agent) serversDeny() bool { return strictness(a.aclMode.servers.Load()) == aclDeny }
+func (a *Agent) serversDeny() bool { return a.peers.get().ACL == aclDeny }
 
 // adoptsACLs reports whether this is a client agent that follows its servers, because
 // its configuration does not say whether to check tokens.
@@ -99,10 +71,18 @@ func (a *Agent) unguarded() error {
 		return errWeakerServer
 	case a.cfg.ACL.Off:
 		return nil
-	case a.aclMode.guarded.Load() || strictness(a.aclMode.servers.Load()) > aclOff && a.driver.View().ACL.Used():
+	case a.aclMode.guarded.Load() || a.peersMayCheck() && a.driver.View().ACL.Used():
 		return errACLsUnset
 	}
 	return nil
+}
+
+// peersMayCheck reports whether other servers check tokens. Those of older releases
+// do not say. A server that is new among them assumes it; one that was upgraded in
+// place has the settings that it had.
+func (a *Agent) peersMayCheck() bool {
+	mode := a.peers.get().ACL
+	return mode >= aclAllow || mode == aclUnknown && a.aclMode.blank
 }
 
 // readGuarded reads fileGuarded. Older releases left only the first token.
@@ -134,7 +114,7 @@ func (a *Agent) writeGuarded(guarded bool) error {
 func (a *Agent) watchACLs(ctx context.Context) {
 	var logged time.Time
 	for recorded := a.cfg.ACL.Off; ; {
-		checked := a.cfg.ACL.Enabled || strictness(a.aclMode.servers.Load()) >= aclAllow
+		checked := a.cfg.ACL.Enabled || a.peersMayCheck()
 		if !recorded && checked && (a.driver.View().ACL.Used() || a.serversDeny() || a.aclTag() == "deny") {
 			if err := a.writeGuarded(true); err != nil {
 				a.log.Warn("acl: cannot record that the cluster checks tokens", "error", err)

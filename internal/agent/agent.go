@@ -78,6 +78,7 @@ type Agent struct {
 	tokens  *access.Tokens
 	access  *access.Guard // nil if the agent never checks tokens
 	aclMode aclMode
+	peers   peerSettings
 
 	reloading slowlock.Mutex // held while the configuration changes
 
@@ -123,6 +124,9 @@ func Start(opts Options) (_ *Agent, err error) {
 	if a.trust, err = a.newTrust(); err != nil {
 		return nil, err
 	}
+	if err = a.readPeerSettings(); err != nil {
+		return nil, err
+	}
 	ls, err := a.listen()
 	if err != nil {
 		return nil, err
@@ -153,6 +157,7 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	if err := a.buildWAN(c, ls.wan); err != nil {
 		return err
 	}
+	a.notePeers(nil) // the only server of a cluster has no peers to wait for
 	if err := a.buildAccess(); err != nil {
 		return err
 	}
@@ -185,6 +190,7 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 	a.goRun(func() { a.lan.Loop.Run(ctx) })
 	a.goRun(func() { a.lan.Run(ctx) })
 	a.goRun(func() { a.trust.Run(ctx) })
+	a.goRun(func() { a.storePeerSettings(ctx) })
 	a.goRun(func() { a.services.Run(ctx) })
 	if !a.cfg.Node.NoCoordinates {
 		a.goRun(func() { a.sendCoordinates(ctx) })

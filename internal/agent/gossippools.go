@@ -11,7 +11,6 @@ import (
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/transport"
-	"praetor/internal/agent/trust"
 	"praetor/internal/driver/join"
 	"praetor/internal/roster"
 	"praetor/swim"
@@ -204,10 +203,7 @@ func (a *Agent) nameOf(id string) string {
 
 // membersChanged is called on the pool's loop when the members have changed.
 func (a *Agent) membersChanged(ms []swim.Member) {
-	a.noteACLModes(ms)
-	if !a.cfg.Encrypt.Incoming {
-		a.guard.RejectClear(trust.DemandsKey(ms))
-	}
+	a.notePeers(ms)
 	if a.remote != nil {
 		a.remote.SetMembers(ms)
 	}

@@ -105,6 +105,7 @@ func (a *Agent) newServer(now time.Duration) (*server.Server, error) {
 		}
 		cfg.Mark = readMark(a.data.log.Disk)
 	}
+	a.aclMode.blank = stored.Hard.Cluster == 0
 	return server.New(now, cfg, stored, snapshot)
 }
 

@@ -35,6 +35,7 @@ func TestRevocation(t *testing.T) {
 	}{
 		{"key rotated while an agent is down", keyed, 6, rotateKeyWithoutOne},
 		{"key rotated with two datacenters", two, 2, rotateKeyWithoutOne},
+		{"key rotated with a closed WAN port", keyed, 1, rotateKeyWithoutWAN},
 		{"key removed with open connections", keyed, 1, removeKeyInUse},
 		{"key rotated under load", keyed, 1, rotateKeyUnderLoad},
 		{"key reinstalled", keyed, 1, reinstallKey},
@@ -322,4 +323,19 @@ func deleteTokenAfterOutage(in *incident) {
 	if r, works := holder.works(atAgent); works && in.DownPolicy != "async-cache" {
 		in.checks(revoked).failf("%v; the token was deleted more than acl.token_ttl ago", r)
 	}
+}
+
+// rotateKeyWithoutWAN lets a server that missed a rotation return while it can reach no
+// other member of the WAN pool. The server port accepts the keys of that pool too.
+func rotateKeyWithoutWAN(in *incident) {
+	old, next, away := in.key, in.newKey(), without(in.dc.servers, in.leader)[0]
+	in.changeKey("POST", next)
+	in.changeKey("PUT", next)
+	in.crash(away)
+	in.sleep(2 * time.Minute) // until both pools know
+	in.send("DELETE", "operator/keyring", object{"Key": old}).code(500)
+	in.partition([]*node{away}, in.dc.servers, 8302)
+	away.start()
+	in.sleep(time.Minute)
+	in.lacksKey(away, old)
 }

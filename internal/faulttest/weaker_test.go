@@ -34,6 +34,11 @@ func startWeakerAgent(in *incident) {
 	}
 	in.carryOn()
 	guest.kill()
+	heal := in.partition([]*node{guest}, in.nodes, 0) // it must remember what it has heard
+	guest.start()
+	u.at(guest).expectClosed()
+	guest.kill()
+	heal()
 	u.within(recoveryTime, func() {
 		u.in(in.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
 		u.in(in.dc).get("agent/members").has("#", len(in.dc.nodes))

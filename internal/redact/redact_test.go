@@ -71,3 +71,14 @@ func TestHandlerRedactsEveryPartOfARecord(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestArgumentsAreHiddenWholeAndOrdinaryOutputStays(t *testing.T) {
+	var s Secrets
+	s.AddCommand("check", "--password=Xy7&kQ92", "--token", "my horse battery", "--user=admin:S3cretPw", "--cache-bypass=true")
+	s.AddURL("http://db/health?auth=true")
+	s.AddHeader(map[string][]string{"X-Service": {"payments"}})
+	const ordinary = `{"ok":true,"service":"payments"}`
+	if got := s.Hide("Xy7&kQ92, my horse battery, S3cretPw " + ordinary); got != "***, ***, *** "+ordinary {
+		t.Error(got)
+	}
+}

@@ -22,7 +22,7 @@ type Secrets struct{ values []string }
 
 // Add adds a value, also in the encodings in which a server may repeat it.
 func (s *Secrets) Add(value string) {
-	if len(value) < minSecret {
+	if len(value) < minSecret || value == "true" || value == "false" || value == "null" {
 		return
 	}
 	quoted, _ := json.Marshal(value) // a string always encodes
@@ -57,12 +57,15 @@ func (s *Secrets) AddURL(address string) {
 // plainHeader matches the standard headers that carry no credentials.
 var plainHeader = regexp.MustCompile(`(?i)^(?:accept.*|content-.*|host|user-agent|connection|cache-control|origin|x-forwarded-.*)$`)
 
+// plainWord matches a value such as "payments", which a response may well repeat.
+var plainWord = regexp.MustCompile(`^[a-z]{1,15}$`)
+
 // AddHeader adds the values of request headers. Any custom header may carry a
-// credential, so only short values of those are taken to be public.
+// credential, so only short values and single words of those are taken to be public.
 func (s *Secrets) AddHeader(h map[string][]string) {
 	for name, values := range h {
 		for _, v := range values {
-			if plainHeader.MatchString(name) || !Name(name) && len(v) < 8 {
+			if plainHeader.MatchString(name) || !Name(name) && len(v) < 8 || !Name(name) && plainWord.MatchString(v) {
 				continue
 			}
 			s.addData(v)
@@ -100,12 +103,24 @@ func (s *Secrets) addData(data string) {
 func (s *Secrets) AddCommand(args ...string) {
 	line := strings.Join(args, " ")
 	s.addShapes(line)
-	words := strings.Fields(line)
-	for i := 1; i < len(words); i++ {
-		option, value := words[i-1], strings.Trim(words[i], `"';`)
+	s.addOptions(args)
+	words := strings.Fields(line) // of a script that is one argument
+	for i := range words {
+		words[i] = strings.Trim(words[i], `"';`)
+	}
+	s.addOptions(words)
+}
+
+// addOptions adds the values of secret options, written as -name=value or -name value.
+func (s *Secrets) addOptions(words []string) {
+	for i, word := range words {
+		option, value, joined := strings.Cut(word, "=")
+		if !joined && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
+			value = words[i+1]
+		}
 		if _, password, ok := strings.Cut(value, ":"); ok && (option == "-u" || option == "--user") {
 			s.Add(password)
-		} else if strings.HasPrefix(option, "-") && Name(option) && !strings.HasPrefix(value, "-") {
+		} else if strings.HasPrefix(option, "-") && Name(option) {
 			s.Add(value)
 		}
 	}

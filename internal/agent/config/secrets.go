@@ -67,7 +67,7 @@ func maskLine(line string) string {
 		switch {
 		case len(word) == 1 && strings.Contains("{}[],=:", word):
 			show, inList = true, word == "[" || word == "," && inList
-		case !isValue && keyName.MatchString(word) && (known || strings.IndexAny(rest, "=:{") == 0 && harmless(text)):
+		case !isValue && (!inList || known) && keyName.MatchString(word) && (known || strings.IndexAny(rest, "=:{") == 0 && harmless(text)):
 			show, key, inList = true, text, false
 		case isValue || inList:
 			show = public[folded(key)] && harmless(text) && !strings.HasPrefix(word, "#") && !strings.HasPrefix(word, "/") ||

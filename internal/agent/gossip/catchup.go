@@ -110,19 +110,30 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 	if err != nil {
 		return err
 	}
+	g.applyHistory(reply.Keys, theirs, to)
+	if g.twin != nil { // its pool may have no other member to learn from
+		g.twin.applyHistory(reply.Keys, theirs, to)
+	}
+	return nil
+}
+
+// applyHistory applies the removals in another member's history. keys is that member's ring.
+func (g *Guard) applyHistory(keys []keyring.Key, theirs keyring.History, from netip.AddrPort) {
 	g.change.Lock()
 	defer g.change.Unlock()
 	r := g.ring.Load()
-	next, history := r.CatchUp(g.history, reply.Keys, theirs)
+	if r == nil {
+		return
+	}
+	next, history := r.CatchUp(g.history, keys, theirs)
 	if next != r {
 		g.spare.Store(nil) // it was made from the old ring
-		g.log.Info("gossip: applying keyring changes that this agent has missed", "from", to)
+		g.log.Info("gossip: applying keyring changes that this agent has missed", "from", from)
 	}
 	if err := g.commit(next, history); err != nil {
 		g.log.Warn("agent: cannot keep the keyring", "error", err)
 		g.ring.Store(next) // a full disk must not keep a removed key valid
 	}
-	return nil
 }
 
 // replacePrimary is for a member that has rejected this agent's primary key,

@@ -109,6 +109,7 @@ func (g *Guard) NewTwin(e Encryption, log *slog.Logger) (_ *Guard, err error) {
 		e.Key = r.Primary()
 	}
 	g.twin, err = NewGuard(e, log)
+	g.RejectClear(g.rejectClear.Load())
 	return g.twin, err
 }
 

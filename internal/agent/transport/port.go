@@ -177,10 +177,10 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 		err = p.serveBindings(c, r)
 	case kind == portMux:
 		c.SetReadDeadline(time.Time{})
-		err = mux.Serve(context.WithValue(ctx, foreignKey{}, who.Foreign()), c, r, p.requests.Handler, p.log)
+		err = mux.Serve(context.WithValue(ctx, foreignKey{}, who.Foreign), c, r, p.requests.Handler, p.log)
 	case kind == portHTTP:
 		c.SetReadDeadline(time.Time{})
-		p.forwarded.hand(&handedConn{Conn: c, r: r, closed: untrack, foreign: who.Foreign()})
+		p.forwarded.hand(&handedConn{Conn: c, r: r, closed: untrack, foreign: who.Foreign})
 		return
 	default:
 		err = fmt.Errorf("protocol byte %#x is unknown", kind)

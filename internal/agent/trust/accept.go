@@ -112,7 +112,9 @@ func (p *Policy) acceptTLS(s session) (Caller, error) {
 		who.key, answer = k, b.prove(byServer, k)
 	}
 	p.assess(&who)
-	if err := p.Rule().Check(who); err != nil {
+	rule := p.Rule()
+	who.Foreign = rule.isForeign(who)
+	if err := rule.Check(who); err != nil {
 		text := []byte(err.Error())
 		_, _ = s.Write(wire.AppendFrame(answer[:], text[:min(len(text), maxRefusal)])) // it is refused either way
 		return who, err

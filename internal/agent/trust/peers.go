@@ -2,8 +2,6 @@ package trust
 
 import (
 	"strings"
-
-	"praetor/swim"
 )
 
 // TagDemands is the gossip tag in which a server lists what it demands of callers. A
@@ -38,16 +36,14 @@ func (p *Policy) Demands() (letters string) {
 	return letters
 }
 
-// demanded returns the letters of all members.
-func demanded(members []swim.Member) string {
-	var letters strings.Builder
-	for _, m := range members {
-		if !m.State.Gone() {
-			letters.WriteString(m.Tags[TagDemands])
-		}
-	}
-	return letters.String()
+// SetPeerDemands sets the letters of TagDemands that the other servers have.
+func (p *Policy) SetPeerDemands(letters string) { p.peerDemands.Store(letters) }
+
+// peersDemand reports whether another server has a letter of TagDemands.
+func (p *Policy) peersDemand(letter string) bool {
+	letters, _ := p.peerDemands.Load().(string)
+	return strings.Contains(letters, letter)
 }
 
-// DemandsKey reports whether one of the members accepts only encrypted gossip.
-func DemandsKey(members []swim.Member) bool { return strings.Contains(demanded(members), demandsKey) }
+// PeersDemandKey reports whether another server accepts only encrypted gossip.
+func (p *Policy) PeersDemandKey() bool { return p.peersDemand(demandsKey) }

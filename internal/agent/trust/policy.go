@@ -27,6 +27,8 @@ type Policy struct {
 	current  atomic.Pointer[settings]
 	open     watchList
 
+	peerDemands atomic.Value // a string; see SetPeerDemands
+
 	mu       sync.Mutex
 	warnings map[string]*limit.Warning // by message
 }
@@ -109,7 +111,7 @@ func (p *Policy) findFlaws(s *settings, now time.Time) {
 		}
 	}
 	if f := &s.https; f.own != nil {
-		f.flaw = pki.Verify(f.chain, pki.Pool(f.chain[0]), x509.ExtKeyUsageServerAuth, now)
+		f.flaw = pki.Verify(f.chain, pki.Pool(f.chain[0]), x509.ExtKeyUsageAny, now)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 // Caller is what a server has found out about the other end of a connection.
 type Caller struct {
 	Protocol byte // what it wants to speak
+	Foreign  bool // it has proved only that it is a server of another datacenter
 
 	// What it has proved in the handshake.
 	tls       bool
@@ -60,13 +61,13 @@ type Rule struct {
 // Rule returns the rule that is in force now. It changes with a reload, and
 // with the members.
 func (p *Policy) Rule() Rule {
-	s, peers := p.current.Load(), demanded(p.lan.Members())
-	serverName := s.VerifyServerName || strings.Contains(peers, demandsName)
+	s := p.current.Load()
+	serverName := s.VerifyServerName || p.peersDemand(demandsName)
 	switch {
 	case s.RPC.VerifyIncoming:
 		return Rule{certificate: true, serverName: serverName, orKey: s.AutoEncrypt}
-	case strings.Contains(peers, demandsCertificate) && len(s.rpc.cas) > 0:
-		return Rule{certificate: true, serverName: serverName, orKey: s.AutoEncrypt || strings.Contains(peers, acceptsKeyInstead)}
+	case p.peersDemand(demandsCertificate) && len(s.rpc.cas) > 0:
+		return Rule{certificate: true, serverName: serverName, orKey: s.AutoEncrypt || p.peersDemand(acceptsKeyInstead)}
 	}
 	return Rule{key: p.whyOpen() == ""}
 }
@@ -76,7 +77,7 @@ func (p *Policy) whyOpen() string {
 	switch {
 	case !p.HasKey():
 		return "neither encrypt nor verify_incoming is set"
-	case !p.cfg.Encrypt.Incoming && !DemandsKey(p.lan.Members()):
+	case !p.cfg.Encrypt.Incoming && !p.PeersDemandKey():
 		return "encrypt_verify_incoming is false"
 	}
 	for _, pool := range []Pool{p.lan, p.wan} {
@@ -110,4 +111,12 @@ func (r Rule) Check(c Caller) error {
 		return errors.New("only a server may exchange the bindings of datacenters")
 	}
 	return nil
+}
+
+// isForeign returns Caller.Foreign. The name in a certificate counts only if names are verified.
+func (r Rule) isForeign(c Caller) bool {
+	if r.serverName && c.anyServer {
+		return c.serverName != nil
+	}
+	return c.wanKey && !c.lanKey
 }

@@ -73,7 +73,7 @@ func agent(dir, words string) (*Policy, error) {
 	if has("cert") {
 		c.TLS.RPC.CertFile, c.TLS.RPC.KeyFile = filepath.Join(dir, w["cert"]), filepath.Join(dir, w["cert"])
 	}
-	m := swim.Member{Addr: serverAddr, State: swim.Alive, Tags: map[string]string{"port": "8300", "dc": "dc2", Tag: "1", TagDemands: w["peer"]}}
+	m := swim.Member{Addr: serverAddr, State: swim.Alive, Tags: map[string]string{"port": "8300", "dc": "dc2", Tag: "1"}}
 	if has("old") {
 		delete(m.Tags, Tag)
 	}
@@ -87,7 +87,11 @@ func agent(dir, words string) (*Policy, error) {
 		}
 		return Pool{func() []keyring.Key { return keys }, func() []swim.Member { return []swim.Member{m} }}
 	}
-	return New(c, pool(w["lan"]), pool(w["wan"]), slog.New(slog.DiscardHandler))
+	p, err := New(c, pool(w["lan"]), pool(w["wan"]), slog.New(slog.DiscardHandler))
+	if err == nil {
+		p.SetPeerDemands(w["peer"])
+	}
+	return p, err
 }
 
 // connect returns "TLS" or "plain" if both ends agree, and otherwise the

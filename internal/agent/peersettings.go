@@ -1,0 +1,123 @@
+package agent
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"sync/atomic"
+
+	"praetor/internal/agent/durable"
+	"praetor/internal/agent/trust"
+	"praetor/internal/roster"
+	"praetor/raft"
+	"praetor/swim"
+)
+
+// strictest is the strictest security settings among the other servers. An agent
+// stores them, because after a restart it may not hear of any server for a while.
+type strictest struct {
+	ACL     strictness
+	Demands string // see trust.TagDemands
+}
+
+// strictness orders the values of tagACL. The numbers are stored.
+type strictness int
+
+const (
+	aclOff     strictness = iota
+	aclUnknown            // the server runs an older release, which has no tag
+	aclAllow
+	aclDeny
+)
+
+var strictnessOf = map[string]strictness{"off": aclOff, "": aclUnknown, "allow": aclAllow, "deny": aclDeny}
+
+// fileStrictest keeps a strictest in the data directory.
+const fileStrictest = "server-settings.json"
+
+// peerSettings holds the current strictest.
+type peerSettings struct {
+	current atomic.Value
+	stored  strictest
+	changed chan struct{}
+}
+
+func (p *peerSettings) get() strictest {
+	s, _ := p.current.Load().(strictest)
+	return s
+}
+
+func (a *Agent) readPeerSettings() error {
+	a.peers.changed = make(chan struct{}, 1)
+	text, err := os.ReadFile(a.data.file(fileStrictest))
+	if err == nil {
+		err = json.Unmarshal(text, &a.peers.stored)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read the servers' security settings from %s: %w; remove the file, and the agent learns them again", a.data.file(fileStrictest), err)
+	}
+	a.applyPeerSettings(a.peers.stored)
+	return nil
+}
+
+// notePeers is called on the pool's loop when the members have changed. While no other
+// server is known, the last settings stay in force, unless there is no other server.
+func (a *Agent) notePeers(members []swim.Member) {
+	var s strictest
+	var letters []byte
+	known := false
+	for _, m := range members {
+		if m.Tags[roster.TagRole] == roster.RoleServer && m.ID != a.id && !m.State.Gone() {
+			known, s.ACL = true, max(s.ACL, strictnessOf[m.Tags[tagACL]])
+			letters = append(letters, m.Tags[trust.TagDemands]...)
+		}
+	}
+	slices.Sort(letters)
+	if s.Demands = string(slices.Compact(letters)); s != a.peers.get() && (known || a.isOnlyServer()) {
+		a.applyPeerSettings(s)
+	}
+}
+
+func (a *Agent) isOnlyServer() bool {
+	if a.driver == nil {
+		return false
+	}
+	c := a.driver.server.Status().Config
+	return len(c.Voters)+len(c.Learners) == 1 && c.IsVoter(raft.NodeID(a.id))
+}
+
+func (a *Agent) applyPeerSettings(s strictest) {
+	if s.ACL == aclDeny && !a.serversDeny() && a.aclTag() != "deny" && (a.cfg.ACL.Enabled || a.adoptsACLs()) {
+		a.log.Warn("acl: a server has default_policy deny, so this agent denies by default too; give it the same acl settings, or -secure")
+	}
+	a.peers.current.Store(s)
+	a.trust.SetPeerDemands(s.Demands)
+	a.guard.RejectClear(a.trust.PeersDemandKey())
+	select {
+	case a.peers.changed <- struct{}{}:
+	default:
+	}
+}
+
+// storePeerSettings writes the settings whenever they have changed, until ctx ends.
+func (a *Agent) storePeerSettings(ctx context.Context) {
+	for a.data != nil {
+		select {
+		case <-a.peers.changed:
+		case <-ctx.Done():
+			return
+		}
+		if s := a.peers.get(); s != a.peers.stored {
+			text, _ := json.Marshal(s) // a number and a string always encode
+			if err := durable.Replace(a.data.file(fileStrictest), text); err != nil {
+				a.log.Warn("agent: cannot store the servers' security settings", "error", err)
+				continue
+			}
+			a.peers.stored = s
+		}
+	}
+}
