@@ -73,11 +73,13 @@ func (in *incident) replaceKey(next string) {
 	in.key = next
 }
 
-// awaitFailure waits until all running agents of its datacenter list n as failed.
+// awaitFailure waits until all running agents that share a pool with n list it as failed.
 func (in *incident) awaitFailure(n *node) {
-	for _, other := range running(n.dc.nodes) {
+	for _, other := range running(in.nodes) {
 		in.within(recoveryTime, func() {
-			in.at(other).get("agent/members?filter=Name=="+n.name).has("*.Status", 4)
+			if other.dc == n.dc {
+				in.at(other).get("agent/members?filter=Name=="+n.name).has("*.Status", 4)
+			}
 			if n.server && other.server {
 				in.at(other).get("agent/members?wan=1&filter=Name==`"+n.name+"."+n.dc.name+"`").has("*.Status", 4)
 			}

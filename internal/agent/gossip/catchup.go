@@ -110,19 +110,27 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 	if err != nil {
 		return err
 	}
+	g.learn(reply.Keys, theirs)
+	if g.twin != nil && g.twin.HasKeys() { // as in Do; its own pool may be out of reach
+		g.twin.learn(reply.Keys, theirs)
+	}
+	return nil
+}
+
+// learn applies what this guard has missed of another member's keys and history.
+func (g *Guard) learn(keys []keyring.Key, theirs keyring.History) {
 	g.change.Lock()
 	defer g.change.Unlock()
 	r := g.ring.Load()
-	next, history := r.CatchUp(g.history, reply.Keys, theirs)
+	next, history := r.CatchUp(g.history, keys, theirs)
 	if next != r {
 		g.spare.Store(nil) // it was made from the old ring
-		g.log.Info("gossip: applying keyring changes that this agent has missed", "from", to)
+		g.log.Info("gossip: applying keyring changes that this agent has missed", "label", g.label)
 	}
 	if err := g.commit(next, history); err != nil {
 		g.log.Warn("agent: cannot keep the keyring", "error", err)
 		g.ring.Store(next) // a full disk must not keep a removed key valid
 	}
-	return nil
 }
 
 // replacePrimary is for a member that has rejected this agent's primary key,
