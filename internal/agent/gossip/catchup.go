@@ -110,25 +110,22 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 	if err != nil {
 		return err
 	}
-	g.applyHistory(reply.Keys, theirs, to)
-	if g.twin != nil { // its pool may have no other member to learn from
-		g.twin.applyHistory(reply.Keys, theirs, to)
+	g.learn(reply.Keys, theirs)
+	if g.twin != nil && g.twin.HasKeys() { // as in Do; its own pool may be out of reach
+		g.twin.learn(reply.Keys, theirs)
 	}
 	return nil
 }
 
-// applyHistory applies the removals in another member's history. keys is that member's ring.
-func (g *Guard) applyHistory(keys []keyring.Key, theirs keyring.History, from netip.AddrPort) {
+// learn applies what this guard has missed of another member's keys and history.
+func (g *Guard) learn(keys []keyring.Key, theirs keyring.History) {
 	g.change.Lock()
 	defer g.change.Unlock()
 	r := g.ring.Load()
-	if r == nil {
-		return
-	}
 	next, history := r.CatchUp(g.history, keys, theirs)
 	if next != r {
 		g.spare.Store(nil) // it was made from the old ring
-		g.log.Info("gossip: applying keyring changes that this agent has missed", "from", from)
+		g.log.Info("gossip: applying keyring changes that this agent has missed", "label", g.label)
 	}
 	if err := g.commit(next, history); err != nil {
 		g.log.Warn("agent: cannot keep the keyring", "error", err)
