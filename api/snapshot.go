@@ -94,7 +94,7 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 		failed = a.restore(c, u)
 	}
 	if failed == nil {
-		c.reportRestore(u.notes)
+		c.reportRestore(append(u.notes, a.unguardedNotes(c)...))
 	}
 	if failed != nil && u.size > 0 {
 		// Every server holds the parts that have arrived. The leader would
@@ -224,6 +224,14 @@ func notesOf(res state.Result, level state.Level, before *state.View) (notes []s
 		what += "; tokens and policies are left out if the backup is from a secondary datacenter"
 	}
 	return append(report.Notes(), state.Note{What: what + ". To avoid this, upgrade all servers before a restore"})
+}
+
+// unguardedNotes warns if a restore has left tokens in a cluster that checks none.
+func (a *API) unguardedNotes(c *call) []state.Note {
+	if a.cfg.Access != nil || a.cfg.Store.Barrier(c.r.Context(), state.Default) != nil || !a.cfg.Store.View().ACL.Used() {
+		return nil
+	}
+	return []state.Note{{What: "the state has tokens, but this server checks none: anybody can read all data, and the tokens' secrets through a snapshot. Turn ACLs on"}}
 }
 
 // maxNotes bounds the headers of a restore's response. Only a Consul backup with many

@@ -25,7 +25,7 @@ const (
 // An agent without access control still sends its tokens to the servers.
 func (a *Agent) buildAccess() error {
 	c := a.cfg.ACL
-	if err := cmp.Or(a.loadTokens(), a.readGuarded(), a.checkPorts()); err != nil || !c.Enabled && !a.adoptsACLs() {
+	if err := cmp.Or(a.loadTokens(), a.checkPorts()); err != nil || !c.Enabled && !a.adoptsACLs() {
 		return err
 	}
 	g := access.Config{

@@ -26,6 +26,10 @@ import (
 // A failed server counts until it is removed, or a crash would open the cluster.
 const tagACL = "acl"
 
+// aclUnset is the tagACL of a server that has lost its ACL settings. It says nothing
+// about the cluster.
+const aclUnset = "unset"
+
 // fileGuarded, in a server's data directory, records that its cluster checks tokens.
 const fileGuarded = "acl-in-use"
 
@@ -37,10 +41,13 @@ type aclMode struct {
 
 // aclTag returns this agent's value of tagACL.
 func (a *Agent) aclTag() string {
-	if !a.cfg.ACL.Enabled {
-		return "off"
+	switch {
+	case a.cfg.ACL.Enabled:
+		return a.cfg.ACL.DefaultPolicy
+	case a.aclMode.guarded.Load():
+		return aclUnset
 	}
-	return a.cfg.ACL.DefaultPolicy
+	return "off"
 }
 
 // serversDeny reports whether another server has default_policy deny.
@@ -57,7 +64,7 @@ func (a *Agent) checksTokens() bool { return a.cfg.ACL.Enabled || a.adoptsACLs()
 
 var (
 	errWeakerServer = errors.New("this server checks no tokens, but other servers have default_policy deny, so it serves nothing: start it with -secure or the acl settings of the others")
-	errACLsUnset    = errors.New("this cluster has tokens, but this server was started without access control, so it serves nothing: start it with -secure or acl.enabled = true, or with acl.enabled = false if that is meant")
+	errACLsUnset    = errors.New("this cluster checks tokens, but this server was started without access control, so it serves nothing: start it with -secure or acl.enabled = true, or with acl.enabled = false if that is meant")
 )
 
 // unguarded returns an error if this server must serve nothing, because it checks no
@@ -67,12 +74,10 @@ func (a *Agent) unguarded() error {
 	switch {
 	case a.driver == nil || a.cfg.ACL.Enabled:
 		return nil
+	case !a.cfg.ACL.Off && (a.aclMode.guarded.Load() || a.peersMayCheck() && a.driver.View().ACL.Used()):
+		return errACLsUnset
 	case a.serversDeny():
 		return errWeakerServer
-	case a.cfg.ACL.Off:
-		return nil
-	case a.aclMode.guarded.Load() || a.peersMayCheck() && a.driver.View().ACL.Used():
-		return errACLsUnset
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -124,7 +125,7 @@ func Start(opts Options) (_ *Agent, err error) {
 	if a.trust, err = a.newTrust(); err != nil {
 		return nil, err
 	}
-	if err = a.readPeerSettings(); err != nil {
+	if err = cmp.Or(a.readGuarded(), a.readPeerSettings()); err != nil {
 		return nil, err
 	}
 	ls, err := a.listen()

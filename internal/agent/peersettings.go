@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"praetor/internal/agent/durable"
@@ -71,7 +72,7 @@ func (a *Agent) notePeers(members []swim.Member) {
 	var letters []byte
 	known := false
 	for _, m := range members {
-		if m.Tags[roster.TagRole] == roster.RoleServer && m.ID != a.id && !m.State.Gone() {
+		if m.Tags[roster.TagRole] == roster.RoleServer && m.ID != a.id && !m.State.Gone() && m.Tags[tagACL] != aclUnset {
 			known, s.ACL = true, max(s.ACL, strictnessOf[m.Tags[tagACL]])
 			letters = append(letters, m.Tags[trust.TagDemands]...)
 		}
@@ -93,6 +94,9 @@ func (a *Agent) isOnlyServer() bool {
 func (a *Agent) applyPeerSettings(s strictest) {
 	if s.ACL == aclDeny && !a.serversDeny() && a.aclTag() != "deny" && (a.cfg.ACL.Enabled || a.adoptsACLs()) {
 		a.log.Warn("acl: a server has default_policy deny, so this agent denies by default too; give it the same acl settings, or -secure")
+	}
+	if old := a.peers.get(); old.ACL == aclDeny && s.ACL != aclDeny || strings.Trim(old.Demands, s.Demands) != "" {
+		a.log.Warn("agent: the other servers' security settings have become weaker; if that is a mistake, check their acl, tls and encrypt settings")
 	}
 	a.peers.current.Store(s)
 	a.trust.SetPeerDemands(s.Demands)

@@ -71,6 +71,11 @@ func forgetACLs(in *incident) {
 		in.sleep(10 * time.Second)
 	}
 	restart(func(config object) { delete(config, "acl") })
+	forgetful := in.dc.nodes[len(in.dc.nodes)-2]
+	forgetful.stop()
+	delete(forgetful.config, "acl")
+	forgetful.start()
+	in.sleep(5 * time.Second)
 	for _, n := range in.dc.nodes {
 		u.at(n).expectClosed()
 		u.at(n).sendDNS("baseline.service", dns.TypeA).code(500)

@@ -128,7 +128,7 @@ func (c *draft) finishACL(Environment) (warnings []string, _ error) {
 	a.Off = a.Off || !a.Enabled && c.allowUnprotected
 	if a.Secure {
 		if enabled != nil && !*enabled || a.DefaultPolicy == "allow" {
-			return nil, errors.New("-secure turns access control on with default_policy deny, and the acl settings say otherwise: leave one of them out")
+			return nil, errors.New("-secure turns access control on with default_policy deny, and the acl settings say otherwise: leave them out, or replace -secure with an explicit acl.enabled")
 		}
 		a.Enabled, a.DefaultPolicy, a.KeepTokens, a.CopyTokens = true, "deny", true, true
 	}
