@@ -2,6 +2,7 @@ package api
 
 import (
 	"crypto/sha256"
+	"slices"
 
 	"praetor/internal/acl"
 	"praetor/internal/entropy"
@@ -29,8 +30,12 @@ func (a *API) policyPut(c *call) (any, error) {
 		return nil, err
 	}
 	// A newer server may read more than this one. Such a text stays out of the log.
-	if _, err := acl.Parse("", p.Rules); err != nil {
+	rules, err := acl.Parse("", p.Rules)
+	if err != nil {
 		return nil, err
+	}
+	for _, sentence := range slices.Compact(slices.Sorted(slices.Values(rules.Ignored))) {
+		c.warn(sentence)
 	}
 	return a.putWithID(c, p, &p.ID)
 }

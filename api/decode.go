@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -85,9 +86,15 @@ func decodeFields(b []byte, v any, others ...fields) error {
 		}
 		name := token.(string) // the tokenizer returns names as strings
 		target, known := o.find(name)
-		switch {
+		switch ignored := o.lenient(); {
+		case !known && ignored != nil:
+			*ignored = append(*ignored, o.unknown(name).Error())
+			continue
 		case !known:
 			return o.unknown(name)
+		case target == absent && ignored != nil && absent.UnmarshalJSON(value) != nil:
+			*ignored = append(*ignored, fmt.Sprintf("unsupported field %.40q", name))
+			continue
 		case target == nil || string(value) == "null": // null means the same as no value
 			continue
 		}
@@ -104,6 +111,19 @@ func decodeFields(b []byte, v any, others ...fields) error {
 // example, with the object that they have read.
 type fields map[string]any
 
+// ignoredFields, as the target of "*", makes an object accept unknown and unsupported
+// fields. It receives a description of each.
+type ignoredFields []string
+
+func (o object) lenient() *ignoredFields {
+	for _, f := range o.others {
+		if ignored, ok := f["*"].(*ignoredFields); ok {
+			return ignored
+		}
+	}
+	return nil
+}
+
 // common are the fields that every object may have.
 var common = fields{
 	"Namespace": absent, "Partition": absent, "PeerName": absent,
@@ -119,7 +139,7 @@ type object struct {
 // find returns where the value of a field goes. It accepts every spelling.
 func (o object) find(name string) (target any, known bool) {
 	for _, f := range o.others {
-		if n, ok := spelled(f, name); ok {
+		if n, ok := spelled(f, name); ok && n != "*" {
 			return f[n], true
 		}
 	}
@@ -174,7 +194,7 @@ func (o object) unknown(name string) error {
 	}
 	for _, f := range o.others {
 		for n, target := range f {
-			known[n] = target != nil && target != absent
+			known[n] = target != nil && target != absent && n != "*"
 		}
 	}
 	maps.DeleteFunc(known, func(_ string, means bool) bool { return !means })
@@ -259,9 +279,13 @@ func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(d.String()
 func (d *Duration) UnmarshalJSON(b []byte) error {
 	var s string
 	var n int64
+	var f float64
 	switch {
 	case json.Unmarshal(b, &n) == nil:
 		*d = Duration(n)
+		return nil
+	case json.Unmarshal(b, &f) == nil && math.Abs(f) < math.MaxInt64: // as in 1e9
+		*d = Duration(f)
 		return nil
 	case json.Unmarshal(b, &s) == nil && s == "":
 		return nil

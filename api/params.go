@@ -66,6 +66,10 @@ const mayBeBlank = "index limit max_stale relay-factor wait"
 // than with them.
 const narrowsNothing = "connect format global hash merge-central-config near pretty raw relay-factor"
 
+// protectsData lists the parameters without which a write could replace a value that
+// it was meant to leave alone.
+const protectsData = "acquire cas datacenter dc release"
+
 // expected describes each form, for the error about a value that does not have
 // it.
 var expected = map[form]string{
@@ -86,8 +90,8 @@ type query struct {
 
 // parseQuery checks every parameter that the method uses: after this, reading
 // one cannot fail. The others are ignored where that does no harm. But a write
-// may not miss the parameter that it has misspelt, nor a delete one that may be
-// meant to limit it.
+// may not miss a misspelled parameter that protects data, nor a delete one that
+// may be meant to limit it.
 func parseQuery(raw string, m method, deletes bool) (query, error) {
 	if raw == "" {
 		return query{}, nil
@@ -108,7 +112,7 @@ func parseQuery(raw string, m method, deletes bool) (query, error) {
 			if err := checkValues(name, values[name], deletes && lists(m.accepts, name)); err != nil {
 				return query{}, err
 			}
-		case meant != "" && reads(m.name):
+		case meant != "" && (reads(m.name) || !deletes && !lists(protectsData, meant)):
 			q.ignored = append(q.ignored, fmt.Sprintf("?%s, did you mean ?%s", name, meant))
 		case meant != "":
 			return query{}, Invalidf("Unknown parameter %.40q, did you mean %q?", name, meant)

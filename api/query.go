@@ -270,11 +270,14 @@ const redacted = "<hidden>"
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (q *QueryBody) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, q, fields{
+	var near string
+	err := decodeFields(b, q, fields{
 		"Template": (*queryTemplateBody)(&q.Template), "Service": (*queryServiceBody)(&q.Service),
 		"DNS": (*queryDNSBody)(&q.DNS), "CreateIndex": nil, "ModifyIndex": nil,
-		"Near": nil, // it belongs in Service, but an example in Consul's documentation had it here
+		"Near": &near, // it belongs in Service, but an example in Consul's documentation had it here
 	})
+	q.Service.Near = cmp.Or(q.Service.Near, near)
+	return err
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.

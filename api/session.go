@@ -98,19 +98,39 @@ type sessionRequest struct {
 	Checks        []string // the name of NodeChecks before Consul 1.7
 	NodeChecks    []string
 	ServiceChecks []sessionCheck
+
+	ignored ignoredFields
 }
 
-// UnmarshalJSON reads the fields with decodeFields.
+// UnmarshalJSON accepts unknown fields, as Consul and the first release do.
 func (s *sessionRequest) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, s, fields{"ID": nil, "CreateIndex": nil, "ModifyIndex": nil})
+	return decodeFields(b, s, fields{"ID": nil, "CreateIndex": nil, "ModifyIndex": nil, "*": &s.ignored})
 }
+
+// decodeSession reads the request's body, and warns of the fields that it ignores.
+func (c *call) decodeSession() (req sessionRequest, err error) {
+	err = c.decodeAny(&req)
+	for _, s := range req.ServiceChecks {
+		req.ignored = append(req.ignored, s.ignored...)
+	}
+	for _, field := range req.ignored[:min(len(req.ignored), maxIgnored)] {
+		c.warn("ignored: " + field)
+	}
+	return req, err
+}
+
+// maxIgnored bounds the warnings about one body.
+const maxIgnored = 8
 
 // sessionCheck is a kv.ServiceCheck in a request.
-type sessionCheck kv.ServiceCheck
+type sessionCheck struct {
+	kv.ServiceCheck
+	ignored ignoredFields
+}
 
 // UnmarshalJSON reads the fields with decodeFields.
 func (s *sessionCheck) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, s)
+	return decodeFields(b, s, fields{"*": &s.ignored})
 }
 
 // lockDelay is a duration in a request. Like Consul, it takes numbers below 1000
@@ -149,8 +169,8 @@ func (d *lockDelay) UnmarshalJSON(b []byte) error {
 // belongs to this agent's node and ends when the node fails. For a request from
 // another datacenter, see detach.
 func (a *API) sessionCreate(c *call) (any, error) {
-	var req sessionRequest
-	if err := c.decodeAny(&req); err != nil {
+	req, err := c.decodeSession()
+	if err != nil {
 		return nil, err
 	}
 	x, err := a.newSession(c, req)
@@ -198,7 +218,7 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 		x.LockDelay = time.Duration(*req.LockDelay)
 	}
 	for _, s := range req.ServiceChecks {
-		x.ServiceChecks = append(x.ServiceChecks, kv.ServiceCheck(s))
+		x.ServiceChecks = append(x.ServiceChecks, s.ServiceCheck)
 	}
 	switch {
 	case x.Behavior != kv.BehaviorRelease && x.Behavior != kv.BehaviorDelete:
@@ -229,8 +249,8 @@ func (s *sessionRequest) detach(datacenter string) error {
 // detachOutgoing applies detach before a request is forwarded, because the other
 // datacenter may run an older release that does not.
 func detachOutgoing(c *call, datacenter string) error {
-	var req sessionRequest
-	if err := c.decodeAny(&req); err != nil || req.Node != "" {
+	req, err := c.decodeSession()
+	if err != nil || req.Node != "" {
 		return err
 	}
 	if err := req.detach(datacenter); err != nil {

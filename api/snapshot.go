@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"praetor/api/archive"
+	"praetor/internal/acl"
 	"praetor/internal/consul"
 	"praetor/internal/state"
 )
@@ -79,6 +80,11 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 		saved, size, old, err := consul.Convert(saved, size)
 		if old != nil {
 			u.notes = old.Notes
+			for _, p := range acl.All[*acl.Policy](old.ACL, nil) {
+				if level := state.PolicyLevel(p); level > max(state.ACLLevel, a.cfg.Store.Level()) {
+					err = fmt.Errorf("the policy %q needs servers of level %d: upgrade all servers first", p.Name, level)
+				}
+			}
 		}
 		if err != nil {
 			failed = Invalidf("restore: %v", err)

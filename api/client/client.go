@@ -118,8 +118,9 @@ func (c *Client) Address() string { return c.base.Host }
 // agent's.
 func (c *Client) Datacenter() string { return c.dc }
 
-// parseAddress parses "host:port", "host", "http://host:port" or
-// "unix:///path/of/socket".
+// parseAddress parses "host:port", "host", "http://host:port/prefix" or
+// "unix:///path/of/socket". A prefix is for an agent behind a gateway; a final /v1
+// is not part of it.
 func parseAddress(addr string) (base *url.URL, socket string, err error) {
 	if path, ok := strings.CutPrefix(addr, "unix://"); ok {
 		if path == "" {
@@ -144,7 +145,7 @@ func parseAddress(addr string) (base *url.URL, socket string, err error) {
 	if on, _ := strconv.ParseBool(os.Getenv("CONSUL_HTTP_SSL")); on {
 		u.Scheme = "https" // also for http://, as in Consul
 	}
-	return &url.URL{Scheme: u.Scheme, Host: u.Host}, "", nil
+	return &url.URL{Scheme: u.Scheme, Host: u.Host, Path: strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/v1")}, "", nil
 }
 
 // credentials returns the headers that authenticate the client: the token, and
@@ -205,7 +206,7 @@ func (c *Client) open(ctx context.Context, method, path string, query url.Values
 		query.Set("dc", c.dc)
 	}
 	u := c.base
-	u.Path, u.RawQuery = path, query.Encode()
+	u.Path, u.RawQuery = u.Path+path, query.Encode()
 	u.RawPath = strings.ReplaceAll(u.EscapedPath(), "//", "/%2F") // an agent would take "//" for a slip
 	r, err := http.NewRequestWithContext(ctx, method, u.String(), body)
 	if err != nil {

@@ -86,6 +86,8 @@ func kvImport(ctx context.Context, c *invocation, prefix string) error {
 		in = f
 	} else if c.args[0] == "-" {
 		in = c.stdin
+	} else if _, err := os.Stat(c.args[0]); err == nil {
+		return usageError(fmt.Sprintf("the argument is the JSON itself; to read the file, write @%s", c.args[0]))
 	}
 	keys, err := readExports(in, prefix) // nothing is written if one key is wrong
 	if err != nil {

@@ -65,6 +65,12 @@ func (s *Ruleset) parseRules(m hcl.Member) error {
 	word, prefix := strings.CutSuffix(strings.ToLower(m.Key), "_prefix")
 	r := Resource(word)
 	switch {
+	case word == "namespace" || word == "partition": // as Consul's community edition does
+		s.Ignored = append(s.Ignored, fmt.Sprintf("the rules in %s blocks have no effect, not even those that deny", word))
+		return nil
+	case slices.Contains(resources, r) && !r.named() && !prefix && m.Value.Kind == hcl.String && m.Value.Text == "":
+		s.Ignored = append(s.Ignored, fmt.Sprintf("the empty rule for %s has no effect", r))
+		return nil
 	case !slices.Contains(resources, r) || prefix && !r.named():
 		return problem(m.At, "unknown resource %.40q%s", m.Key, suggest(m.Key))
 	case !r.named():

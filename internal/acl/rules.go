@@ -98,6 +98,9 @@ func (r *Rule) String() string {
 // A Ruleset is the parsed text of one policy. It never changes.
 type Ruleset struct {
 	From, Text string
+	// Ignored describes the parts that Consul accepts and that have no effect. Agents
+	// below level 4 cannot parse them.
+	Ignored []string `json:"-"`
 
 	rules   []*Rule // in the order of the text
 	byLabel map[Label]*Rule

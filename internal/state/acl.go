@@ -12,7 +12,21 @@ const ACLLevel Level = 3
 // ACLCommand encodes a change of tokens, policies and what belongs to them. If
 // it writes one row, the Data of its Result is that row as an acl.Object.
 func ACLCommand(c acl.Command) ([]byte, error) {
-	return acl.AppendCommand(BeginCommand(kindACL, 512), c)
+	cmd := BeginCommand(kindACL, 512)
+	for _, o := range c.Put {
+		if p, ok := o.Row.(*acl.Policy); ok {
+			raiseLevel(cmd, PolicyLevel(p))
+		}
+	}
+	return acl.AppendCommand(cmd, c)
+}
+
+// PolicyLevel returns the level of the servers that can parse a policy's rules.
+func PolicyLevel(p *acl.Policy) Level {
+	if rules, err := acl.Parse("", p.Rules); err == nil && len(rules.Ignored) > 0 {
+		return 4
+	}
+	return ACLLevel
 }
 
 // changeACL runs an ACLCommand.

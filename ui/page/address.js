@@ -36,6 +36,7 @@ export function parse(hash) {
   const dc = !pages.has(parts[0]) && pages.has(parts[1]) ? {dc: parts.shift()} : {}
   const [page, ...rest] = parts
   if (!pages.has(page)) return {page: 'services', id: '', query: {}}
+  if ('dc' in dc && page === 'kv' && rest.length > 1 && rest.at(-1) === 'edit') rest.pop() // Consul's link to a key
   const id = deep.has(page) ? rest.join('/') : rest[0] ?? ''
   return {page, id: id.split('/').map(decode).join('/'), query: Object.fromEntries(new URLSearchParams(search)), ...dc}
 }

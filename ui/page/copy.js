@@ -11,17 +11,21 @@ import {textOf, toBase64} from './value.js'
  * @param {string} word */
 export const quote = word => (/^[\w./:=@,+-]+$/.test(word) ? word : "'" + word.replaceAll("'", "'\\''") + "'")
 
+/** @returns {string} the URL of /v1/ */
+const apiBase = () => (typeof document === 'undefined' ? 'http://127.0.0.1:8500/v1/' : new URL(document.documentElement.dataset.api ?? '', location.href).href)
+
 /** @param {string} path below /v1/ @param {{method?: string, body?: string}} [how] @returns {Command} */
 export function curl(path, {method = 'GET', body} = {}) {
-  const base = typeof document === 'undefined' ? 'http://127.0.0.1:8500/v1/' : new URL(document.documentElement.dataset.api ?? '', location.href).href
+  const base = apiBase()
   const words = ['curl', ...(secret ? ['-H', '"X-Consul-Token: $CONSUL_HTTP_TOKEN"'] : []), ...(method === 'GET' ? [] : ['-X', method]), ...(body === undefined ? [] : ['--data-raw', quote(body)]), quote(base + inDatacenter(path))]
   return {as: 'curl', text: words.join(' ')}
 }
 
 /** @param {string} command such as "kv get" @param {string[]} args @returns {Command} */
 export function praetor(command, ...args) {
-  const {host, protocol} = typeof location === 'undefined' ? {host: '127.0.0.1:8500', protocol: 'http:'} : location
-  const where = protocol === 'https:' ? [`-http-addr=https://${host}`] : /^(127\.0\.0\.1|localhost):8500$/.test(host) ? [] : [`-http-addr=${host}`]
+  const {host, protocol, pathname} = new URL(apiBase())
+  const at = host + pathname.replace(/\/v1\/$/, '') // a gateway may add a prefix
+  const where = protocol === 'https:' ? [`-http-addr=https://${at}`] : /^(127\.0\.0\.1|localhost):8500$/.test(at) ? [] : [`-http-addr=${at}`]
   return {as: 'praetor', text: ['praetor', command, ...[...where, ...(chosen ? [`-datacenter=${chosen}`] : []), ...args].map(quote)].join(' ')}
 }
 

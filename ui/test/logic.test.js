@@ -26,6 +26,8 @@ test('every key comes back from its address', () => {
 test("an address of Consul's page leads to the same thing", () => {
   assert.deepEqual(parse('#/dc1/services/web/instances'), {page: 'services', id: 'web', query: {}, dc: 'dc1'})
   assert.deepEqual(parse('#/dc1/kv/a/b/'), {page: 'kv', id: 'a/b/', query: {}, dc: 'dc1'})
+  assert.equal(parse('#/dc1/kv/a/b/edit').id, 'a/b')
+  assert.equal(parse('#/kv/a/edit').id, 'a/edit')
   assert.equal(parse('#/nowhere').page, 'services')
 })
 

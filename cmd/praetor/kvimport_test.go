@@ -1,0 +1,12 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestImportOfAFileNameSuggestsTheAtSign(t *testing.T) {
+	if _, stderr, code := cli(t, "kv", "import", "main.go"); code == 0 || !strings.Contains(stderr, "write @main.go") {
+		t.Errorf("exit %d: %s", code, stderr)
+	}
+}

@@ -1,0 +1,17 @@
+package state
+
+import (
+	"testing"
+
+	"praetor/internal/acl"
+)
+
+// Older servers would fail to parse such a policy while applying it, and diverge.
+func TestAPolicyThatOlderServersCannotParseNeedsANewerLevel(t *testing.T) {
+	for rules, want := range map[string]Level{`operator = "read"`: ACLLevel, `operator = ""`: 4, `namespace "a" {}`: 4} {
+		cmd, err := ACLCommand(acl.Put(acl.OpCreate, &acl.Policy{Name: "p", Rules: rules}))
+		if err != nil || commandLevel(cmd) != want {
+			t.Errorf("%s: level %d, %v; want %d", rules, commandLevel(cmd), err, want)
+		}
+	}
+}
