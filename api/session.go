@@ -113,14 +113,11 @@ func (c *call) decodeSession() (req sessionRequest, err error) {
 	for _, s := range req.ServiceChecks {
 		req.ignored = append(req.ignored, s.ignored...)
 	}
-	for _, field := range req.ignored[:min(len(req.ignored), maxIgnored)] {
+	for _, field := range req.ignored {
 		c.warn("ignored: " + field)
 	}
 	return req, err
 }
-
-// maxIgnored bounds the warnings about one body.
-const maxIgnored = 8
 
 // sessionCheck is a kv.ServiceCheck in a request.
 type sessionCheck struct {
