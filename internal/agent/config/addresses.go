@@ -3,8 +3,8 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/netip"
-	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -21,7 +21,10 @@ func (c *draft) finishTemplates(env Environment) (warnings []string, err error) 
 		{"serf_lan", &c.serfLAN}, {"serf_wan", &c.serfWAN},
 		{"client_addr", &c.client}, {"addresses.http", &c.httpAddr}, {"addresses.dns", &c.dnsAddr},
 	} {
-		if *a.text, err = expand(*a.text, env); err != nil {
+		*a.text, err = expand(*a.text, env)
+		if errors.Is(err, errNoFit) && strings.HasPrefix(a.key, "advertise_") {
+			warnings = append(warnings, fmt.Sprintf("%s is ignored: %v", a.key, err))
+		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", a.key, err)
 		}
 	}
@@ -32,7 +35,9 @@ func (c *draft) finishTemplates(env Environment) (warnings []string, err error) 
 		var out []string
 		for _, s := range *a.list {
 			text, err := expand(s, env)
-			if err != nil {
+			if errors.Is(err, errNoFit) {
+				warnings = append(warnings, fmt.Sprintf("an entry of %s is ignored: %v", a.key, err))
+			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w", a.key, err)
 			}
 			if text != s { // a template may give several
@@ -43,7 +48,7 @@ func (c *draft) finishTemplates(env Environment) (warnings []string, err error) 
 		}
 		*a.list = out
 	}
-	return nil, nil
+	return warnings, nil
 }
 
 func (c *draft) finishAddresses(env Environment) (warnings []string, err error) {
@@ -85,8 +90,8 @@ func (c *draft) finishAddresses(env Environment) (warnings []string, err error) 
 		a.HTTP = nil // only unix sockets
 	}
 	for _, path := range c.Sockets.HTTP {
-		if !filepath.IsAbs(path) || len(path) > maxSocketPath {
-			return nil, fmt.Errorf("addresses.http: \"unix://%s\" is not usable: give an absolute path of at most %d bytes", path, maxSocketPath)
+		if path == "" || len(path) > maxSocketPath {
+			return nil, fmt.Errorf("addresses.http: \"unix://%s\" is not usable: give a path of at most %d bytes", path, maxSocketPath)
 		}
 	}
 	a.DNS, err = parseAddrs("addresses.dns", c.dnsAddr, c.client)
@@ -164,7 +169,7 @@ func (c *draft) takeSockets() string {
 }
 
 // parseAddrs parses a list of addresses that are separated by spaces. The
-// default is client, the value of client_addr.
+// default is client, the value of client_addr. No two results overlap.
 func parseAddrs(key, own, client string) ([]netip.Addr, error) {
 	if own == "" {
 		key, own = "client_addr", client
@@ -178,7 +183,13 @@ func parseAddrs(key, own, client string) ([]netip.Addr, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", key, err)
 		}
-		out = append(out, a)
+		if !slices.Contains(out, a) {
+			out = append(out, a)
+		}
+	}
+	// A listener on 0.0.0.0 or :: serves every address of both families.
+	if i := slices.IndexFunc(out, netip.Addr.IsUnspecified); i >= 0 {
+		out = out[i : i+1]
 	}
 	return out, nil
 }
@@ -196,7 +207,7 @@ func ownAddress(env Environment, v4 bool) (netip.Addr, []string, error) {
 	var fit, shared, loop []netip.Addr
 	for _, i := range all {
 		switch a := i.Address.Addr(); {
-		case a.Is4() != v4:
+		case a.Is4() != v4, i.Flags&net.FlagUp == 0:
 		case a.IsLoopback():
 			loop = append(loop, a)
 		case v4 && a.IsPrivate(), !v4 && a.IsGlobalUnicast() && !a.IsPrivate():
@@ -226,5 +237,5 @@ func parseAddr(s string) (netip.Addr, error) {
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("%q is no IP address", s)
 	}
-	return a, nil
+	return a.Unmap(), nil
 }

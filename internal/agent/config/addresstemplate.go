@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/big"
 	"net"
 	"net/netip"
 	"regexp"
@@ -55,10 +56,13 @@ func expand(s string, env Environment) (string, error) {
 	case text == "" && env.Elsewhere:
 		return elsewhere.Address.Addr().String(), nil
 	case text == "":
-		return "", fmt.Errorf("no address of this host fits %q: it has %s", s, listed(all))
+		return "", fmt.Errorf("%w %q: it has %s", errNoFit, s, listed(all))
 	}
 	return text, nil
 }
+
+// errNoFit is the error for a template that yields no address.
+var errNoFit = errors.New("no address of this host fits")
 
 // elsewhere stands for the interfaces of another machine.
 var elsewhere = Interface{Name: "eth0", Address: netip.MustParsePrefix("10.0.0.1/24"), Flags: net.FlagUp, Default: true}
@@ -87,7 +91,8 @@ func functions(all interfaces) template.FuncMap {
 	private := func(i Interface) bool { return !public(i) }
 	usable := all.filter(func(i Interface) bool { return interfaceFlags["up"](i) && interfaceFlags["forwardable"](i) })
 	usable.sort("default,type,size")
-	ofName := func(name string) (interfaces, error) { return include("name", "^"+name+"$", all) }
+	bySize := slices.Clone(usable)
+	bySize.sort("type,size")
 	first := func(list interfaces) string { return attr("address", limit(1, list)) }
 	every := func(list interfaces) string { return join("address", " ", list) }
 	return template.FuncMap{
@@ -96,11 +101,14 @@ func functions(all interfaces) template.FuncMap {
 		"GetPrivateInterfaces": func() interfaces { return usable.filter(private) },
 		"GetPublicInterfaces":  func() interfaces { return usable.filter(public) },
 		"GetPrivateIP":         func() string { return first(usable.filter(private)) },
-		"GetPrivateIPs":        func() string { return every(usable.filter(private)) },
+		"GetPrivateIPs":        func() string { return every(bySize.filter(private)) },
 		"GetPublicIP":          func() string { return first(usable.filter(public)) },
-		"GetPublicIPs":         func() string { return every(usable.filter(public)) },
-		"GetInterfaceIP":       func(name string) (string, error) { l, err := ofName(name); return first(l), err },
-		"GetInterfaceIPs":      func(name string) (string, error) { l, err := ofName(name); return every(l), err },
+		"GetPublicIPs":         func() string { return every(bySize.filter(public)) },
+		"GetInterfaceIP": func(name string) (string, error) {
+			l, err := all.named(name)
+			return first(l.preferring("forwardable")), err
+		},
+		"GetInterfaceIPs": func(name string) (string, error) { l, err := all.named(name); return every(l), err },
 
 		"include": include,
 		"exclude": func(what, value string, list interfaces) (interfaces, error) {
@@ -120,7 +128,8 @@ func functions(all interfaces) template.FuncMap {
 			})
 		},
 		"limit":  limit,
-		"offset": func(n int, list interfaces) interfaces { return list[min(max(n, 0), len(list)):] },
+		"offset": offset,
+		"math":   addressMath,
 		"attr":   attr,
 		"join":   join,
 	}
@@ -128,6 +137,57 @@ func functions(all interfaces) template.FuncMap {
 
 func (l interfaces) filter(keep func(Interface) bool) interfaces {
 	return slices.DeleteFunc(slices.Clone(l), func(i Interface) bool { return !keep(i) })
+}
+
+// named returns the addresses of the interfaces whose names match a regular
+// expression, IPv4 and large networks first. A match of the whole name takes
+// precedence, so that "eth0" does not select "veth0a1".
+func (l interfaces) named(pattern string) (interfaces, error) {
+	list, err := include("name", "^(?:"+pattern+")$", l)
+	if len(list) == 0 {
+		list, err = include("name", pattern, l)
+	}
+	list.sort("type,size")
+	return list, err
+}
+
+// preferring returns the interfaces that have a flag, or all if none has it.
+func (l interfaces) preferring(flag string) interfaces {
+	if list := l.filter(interfaceFlags[flag]); len(list) > 0 {
+		return list
+	}
+	return l
+}
+
+// offset drops the first n interfaces. A negative n counts from the end.
+func offset(n int, list interfaces) interfaces {
+	if n < 0 {
+		n += len(list)
+	}
+	return list[min(max(n, 0), len(list)):]
+}
+
+// addressMath adds a signed number to each "address", or selects an address in
+// each "network": "+1" is the first after the network's own, "-1" the last.
+func addressMath(what, value string, list interfaces) (interfaces, error) {
+	n, ok := new(big.Int).SetString(value, 10)
+	if what = strings.ToLower(what); !ok || what != "address" && what != "network" {
+		return nil, fmt.Errorf("math %q %q is not supported; use address or network, and a number such as \"+1\"", what, value)
+	}
+	list = slices.Clone(list)
+	for k, i := range list {
+		base, bits := i.Address.Addr(), i.Address.Addr().BitLen()
+		step := new(big.Int).Set(n)
+		if what == "network" {
+			base = i.Address.Masked().Addr()
+			step.Mod(step, new(big.Int).Lsh(big.NewInt(1), uint(bits-i.Address.Bits())))
+		}
+		step.Add(step, new(big.Int).SetBytes(base.AsSlice()))
+		step.Mod(step, new(big.Int).Lsh(big.NewInt(1), uint(bits)))
+		addr, _ := netip.AddrFromSlice(step.FillBytes(make([]byte, bits/8)))
+		list[k].Address = netip.PrefixFrom(addr, i.Address.Bits())
+	}
+	return list, nil
 }
 
 func limit(n int, list interfaces) interfaces { return list[:min(max(n, 0), len(list))] }
@@ -147,10 +207,10 @@ func (i Interface) attr(what string) string {
 	switch strings.ToLower(what) {
 	case "name":
 		return i.Name
-	case "size":
+	case "size", "mask_bits":
 		return strconv.Itoa(i.Address.Bits())
 	case "network":
-		return i.Address.Masked().String()
+		return i.Address.Masked().Addr().String()
 	case "type":
 		if i.Address.Addr().Is4() {
 			return "IPv4"
@@ -247,7 +307,7 @@ func (l interfaces) sort(keys string) error {
 		"address": func(a, b Interface) int { return a.Address.Addr().Compare(b.Address.Addr()) },
 		"name":    func(a, b Interface) int { return cmp.Compare(a.Name, b.Name) },
 		"type":    func(a, b Interface) int { return cmp.Compare(a.attr("type"), b.attr("type")) },
-		"size":    func(a, b Interface) int { return cmp.Compare(b.Address.Bits(), a.Address.Bits()) },
+		"size":    func(a, b Interface) int { return cmp.Compare(a.Address.Bits(), b.Address.Bits()) }, // the largest network first
 		"default": func(a, b Interface) int { return trueFirst(a.Default, b.Default) },
 		"private": func(a, b Interface) int {
 			return trueFirst(inAny(a.Address.Addr(), rfcNetworks["6890"]), inAny(b.Address.Addr(), rfcNetworks["6890"]))
@@ -256,6 +316,7 @@ func (l interfaces) sort(keys string) error {
 	words := strings.Split(strings.ToLower(keys), ",")
 	slices.Reverse(words) // the first key counts most, so it comes last
 	for _, w := range words {
+		w = strings.TrimSpace(w)
 		compare := by[strings.TrimLeft(w, "+-")]
 		if compare == nil {
 			return fmt.Errorf("nothing can be sorted by %q", w)

@@ -88,7 +88,7 @@ type Sockets struct {
 	Mode  fs.FileMode `key:"unix_sockets.mode"`  // 0 for the default of the umask
 }
 
-// Ports are the agent's ports. -1 means off, and 0 any free port.
+// Ports are the agent's ports. -1 means off, and 0 lets the system choose.
 type Ports struct {
 	Server  int `key:"ports.server"`   // between servers, and from clients to servers
 	SerfLAN int `key:"ports.serf_lan"` // gossip in the datacenter

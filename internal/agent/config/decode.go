@@ -180,10 +180,8 @@ func number(p *int, least, most int) setting {
 
 // store sets *p to n, or to what is used instead, and then returns a warning.
 func store(p *int, n, least, most int) (warning string) {
-	if n > 0 || *p < least {
+	if n > 0 || least <= 0 || *p < least {
 		*p = min(max(n, least), most)
-	} else if n >= least {
-		*p = n
 	}
 	if *p != n {
 		warning = fmt.Sprintf("%d is not between %d and %d, so %d is used", n, least, most, *p)
@@ -224,9 +222,13 @@ func rate(p *float64) setting {
 			return
 		}
 		n, err := strconv.ParseFloat(v.Text, 64)
-		if err != nil || n == 0 {
+		if err != nil {
 			d.fail(v.At, "expected a number a second, or -1 for no bound, found %s", v.Text)
 			return
+		}
+		if n == 0 {
+			d.warn(v.At, "0 would reject every request, so there is no limit")
+			n = -1
 		}
 		*p = n
 	}}
@@ -252,11 +254,14 @@ func duration(p *time.Duration) setting {
 			return
 		}
 		t, err := time.ParseDuration(v.Text)
-		if err != nil || t < 0 {
+		if err != nil {
 			d.fail(v.At, "expected a duration such as \"30s\" or \"5m\", found %q", v.Text)
 			return
 		}
-		*p = t
+		if t < 0 {
+			d.warn(v.At, "%v is negative, so it counts as 0s", t)
+		}
+		*p = max(t, 0)
 	}}
 }
 

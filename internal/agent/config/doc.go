@@ -4,7 +4,7 @@
 //
 //	c, warnings, err := config.Load(os.Args[2:], config.OS())
 //
-//	defaults  <-  -dev  <-  files, in the order given  <-  flags
+//	defaults  <-  -dev  <-  files, in the order given  <-  flags  <-  -hcl
 //
 // A later source overrides an earlier one. Lists (retry_join, recursors,
 // services, checks) are appended.

@@ -2,6 +2,7 @@ package config_test
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 
 	"praetor/internal/agent/config"
@@ -13,7 +14,7 @@ func ExampleLoad() {
 	env := config.Environment{
 		Hostname: func() (string, error) { return "web1", nil },
 		Interfaces: func() ([]config.Interface, error) {
-			return []config.Interface{{Name: "eth0", Address: netip.MustParsePrefix("10.0.0.7/24")}}, nil
+			return []config.Interface{{Name: "eth0", Flags: net.FlagUp, Address: netip.MustParsePrefix("10.0.0.7/24")}}, nil
 		},
 		ReadFile: func(string) ([]byte, error) {
 			return []byte(`{

@@ -23,7 +23,7 @@ import (
 func (c *draft) finish(env Environment) ([]string, error) {
 	var warnings []string
 	steps := []func(Environment) ([]string, error){
-		c.finishTemplates, c.finishRole, c.finishNode, c.finishAddresses, c.finishJoin, c.finishEncrypt, c.finishGossip, c.finishDNS, c.finishTLS, c.finishHTTPS, c.finishPorts, c.finishACL,
+		c.finishTemplates, c.finishDurations, c.finishDataDir, c.finishRole, c.finishNode, c.finishAddresses, c.finishJoin, c.finishEncrypt, c.finishGossip, c.finishDNS, c.finishTLS, c.finishHTTPS, c.finishPorts, c.finishACL,
 	}
 	for _, step := range steps {
 		w, err := step(env)
@@ -32,8 +32,8 @@ func (c *draft) finish(env Environment) ([]string, error) {
 			return warnings, err
 		}
 	}
-	if c.Raft.SnapshotInterval <= 0 {
-		return warnings, errors.New("raft_snapshot_interval must be positive, such as \"30s\"")
+	if l := &c.Log; l.MaxFiles != 0 && l.MaxBytes == 0 && l.MaxAge == 0 {
+		l.MaxAge = 24 * time.Hour // Consul's default; without it, nothing would ever be removed
 	}
 	if c.syslog {
 		c.Log.Syslog = c.facility
@@ -50,13 +50,39 @@ func (c *draft) finish(env Environment) ([]string, error) {
 	return slices.Concat(warnings, c.missingServiceWarnings(), c.scriptWarnings()), nil
 }
 
+// finishDurations replaces 0 where an agent cannot work with it. Consul starts
+// with 0 in all these settings.
+func (c *draft) finishDurations(Environment) (warnings []string, err error) {
+	replace := func(key string, p *time.Duration, with time.Duration) {
+		if *p == 0 {
+			*p = with
+			warnings = append(warnings, fmt.Sprintf("%s must be positive, so %v is used", key, with))
+		}
+	}
+	d := defaults()
+	gossip := func(key string, g *Gossip, usual Gossip) {
+		replace(key+".gossip_interval", &g.Interval, usual.Interval)
+		replace(key+".probe_interval", &g.ProbeInterval, usual.ProbeInterval)
+		replace(key+".probe_timeout", &g.ProbeTimeout, usual.ProbeTimeout)
+	}
+	gossip("gossip_lan", &c.GossipLAN, d.GossipLAN)
+	gossip("gossip_wan", &c.GossipWAN, d.GossipWAN)
+	replace("retry_interval", &c.Join.Interval, time.Second) // Consul retries at once
+	replace("retry_interval_wan", &c.Join.IntervalWAN, time.Second)
+	replace("reconnect_timeout", &c.Join.ForgetLAN, d.Join.ForgetLAN)
+	replace("reconnect_timeout_wan", &c.Join.ForgetWAN, d.Join.ForgetWAN)
+	replace("raft_snapshot_interval", &c.Raft.SnapshotInterval, d.Raft.SnapshotInterval)
+	replace("performance.rpc_hold_timeout", &c.Raft.LeaderWait, d.Raft.LeaderWait)
+	replace("dns_config.recursor_timeout", &c.DNS.Recursors.Timeout, d.DNS.Recursors.Timeout)
+	return warnings, nil
+}
+
 func (c *draft) finishRole(Environment) (warnings []string, err error) {
 	s := &c.Server
+	if c.Storage.Memory && !s.Enabled { // -dev -server=false is a client in memory
+		c.bootstrap = false
+	}
 	switch {
-	case c.Storage.Memory && c.Storage.Dir != "":
-		return nil, errors.New("-dev and data_dir exclude each other: -dev keeps nothing; leave one of them out")
-	case !c.Storage.Memory && c.Storage.Dir == "":
-		return nil, errors.New("data_dir must be given, with -data-dir or in a file; or try things out with -dev")
 	case c.Storage.Memory && s.Expect > 1:
 		return nil, errors.New("-dev and bootstrap_expect exclude each other: -dev is a server of its own")
 	case c.bootstrap && s.Expect > 1 && !c.Storage.Memory:
@@ -81,6 +107,7 @@ func (c *draft) finishRole(Environment) (warnings []string, err error) {
 var (
 	datacenterName = regexp.MustCompile(`^[a-z0-9_-]{1,63}$`)
 	uuid           = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	zoneLabel      = regexp.MustCompile(`^[a-z0-9_-]{1,63}$`)
 	metaKey        = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,128}$`)
 )
 
@@ -91,6 +118,7 @@ func (c *draft) finishNode(env Environment) (warnings []string, err error) {
 			return nil, fmt.Errorf("node_name is not given, and the host does not tell its own: %w", err)
 		}
 	}
+	n.Name = strings.TrimSpace(n.Name)
 	n.Datacenter = strings.ToLower(n.Datacenter)
 	n.ID = strings.ToLower(n.ID)
 	switch {
@@ -134,9 +162,6 @@ func (c *draft) finishJoin(Environment) (warnings []string, err error) {
 	if len(c.Join.WAN) > 0 && !c.Server.Enabled {
 		warnings = append(warnings, "retry_join_wan has no effect: only servers join other datacenters")
 	}
-	if c.Join.Interval <= 0 || c.Join.IntervalWAN <= 0 {
-		return warnings, errors.New("retry_interval must be positive, such as \"30s\"")
-	}
 	return warnings, nil
 }
 
@@ -161,10 +186,7 @@ func (c *draft) finishGossip(Environment) (warnings []string, err error) {
 		key string
 		*Gossip
 	}{{"gossip_lan", &c.GossipLAN}, {"gossip_wan", &c.GossipWAN}} {
-		switch {
-		case g.Interval <= 0 || g.ProbeTimeout <= 0:
-			return nil, fmt.Errorf("%s: gossip_interval and probe_timeout must be positive, such as \"200ms\"", g.key)
-		case g.ProbeInterval <= g.ProbeTimeout: // other members are asked in the rest of the interval
+		if g.ProbeInterval <= g.ProbeTimeout { // other members are asked in the rest of the interval
 			warnings = append(warnings, fmt.Sprintf("%s: probe_timeout is %v, which is too long for a probe_interval of %v, so that is %v", g.key, g.ProbeTimeout, g.ProbeInterval, 2*g.ProbeTimeout))
 			g.ProbeInterval = 2 * g.ProbeTimeout
 		}
@@ -180,7 +202,7 @@ func (c *draft) finishDNS(env Environment) ([]string, error) {
 	}
 	for _, zone := range []string{d.Domain, d.AltDomain} {
 		for label := range strings.SplitSeq(strings.TrimSuffix(zone, "."), ".") {
-			if zone != "" && !local.DNSLabel(label) {
+			if zone != "" && !zoneLabel.MatchString(label) {
 				return nil, fmt.Errorf("domain %q is no DNS name", zone)
 			}
 		}
@@ -204,42 +226,15 @@ func (c *draft) finishDNS(env Environment) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("recursor %q is no IP or IP:PORT", s)
 		}
-		d.Recursors.Addrs = append(d.Recursors.Addrs, addr)
+		if !slices.Contains(d.Recursors.Addrs, addr) {
+			d.Recursors.Addrs = append(d.Recursors.Addrs, addr)
+		}
 	}
 	return nil, nil
 }
 
 // hostName matches a name, and no address.
 var hostName = regexp.MustCompile(`^[\w.-]*[A-Za-z][\w.-]*$`)
-
-// finishPorts checks that no two listeners have the same port.
-func (c *draft) finishPorts(Environment) (warnings []string, err error) {
-	p := &c.Ports
-	users := []struct {
-		key  string
-		port int
-	}{
-		{"ports.server", p.Server}, {"ports.serf_lan", p.SerfLAN}, {"ports.serf_wan", p.SerfWAN},
-		{"ports.http", p.HTTP}, {"ports.https", p.HTTPS}, {"ports.dns", p.DNS},
-	}
-	taken := map[int]string{}
-	for _, u := range users {
-		if u.port <= 0 {
-			continue
-		}
-		if other, ok := taken[u.port]; ok {
-			return warnings, fmt.Errorf("%s and %s are both %d: give one of them another port", other, u.key, u.port)
-		}
-		taken[u.port] = u.key
-	}
-	switch {
-	case p.SerfLAN < 0:
-		return warnings, errors.New("ports.serf_lan cannot be off: an agent is found by it")
-	case p.Server < 0:
-		return warnings, errors.New("ports.server cannot be off: it leads to the servers")
-	}
-	return warnings, nil
-}
 
 // scriptWarnings returns a warning for each script check that will not run.
 func (c *draft) scriptWarnings() []string {

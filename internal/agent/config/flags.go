@@ -5,6 +5,8 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -35,7 +37,7 @@ var groups = []group{
 	{"Configuration files (JSON or HCL; flags win over files)", []option{
 		{[]string{"config-file"}, "FILE", "Read this file. Can be given several times; later ones win, services and checks add up.", nil},
 		{[]string{"config-dir"}, "DIR", "Read every *.json and *.hcl file of this folder, in the order of their names. Can be given several times.", nil},
-		{[]string{"hcl"}, "TEXT", "Settings in HCL, as in a file. Can be given several times.", nil},
+		{[]string{"hcl"}, "TEXT", "Settings in HCL, as in a file; they override files and other flags. Can be given several times.", nil},
 		{[]string{"config-format"}, "FORMAT", "json or hcl, for files whose names do not say it.", nil},
 		{[]string{"data-dir"}, "DIR", "Where the agent keeps what must survive a restart. Needed unless -dev.", textFlag(func(c *draft) *string { return &c.Storage.Dir })},
 		{[]string{"pid-file"}, "FILE", "Write the process ID there.", textFlag(func(c *draft) *string { return &c.Storage.PIDFile })},
@@ -95,7 +97,7 @@ var groups = []group{
 		{[]string{"log-level"}, "LEVEL", "trace, debug, info, warn or error. Default: info.", (*draft).setLogLevel},
 		{[]string{"log-json"}, "", "Log lines as JSON.", switchFlag(func(c *draft) *bool { return &c.Log.JSON })},
 		{[]string{"log-file"}, "FILE", "Append log lines to this file, not to standard error. In a folder, it is consul.log. SIGHUP opens it again.", textFlag(func(c *draft) *string { return &c.Log.File })},
-		{[]string{"log-rotate-bytes"}, "N", "Begin a new log file before one has more bytes. Default: 0, no limit.", numberFlag(func(c *draft) *int { return &c.Log.MaxBytes }, 0, 1<<31-1)},
+		{[]string{"log-rotate-bytes"}, "N", "Begin a new log file before one has more bytes. Default: 0, no limit.", numberFlag(func(c *draft) *int { return &c.Log.MaxBytes }, 0, math.MaxInt)},
 		{[]string{"log-rotate-duration"}, "TIME", "Begin a new log file when one is that old. Default: 0, no limit.", durationFlag(func(c *draft) *time.Duration { return &c.Log.MaxAge })},
 		{[]string{"log-rotate-max-files"}, "N", "Old log files to keep; -1 is none. Default: 0, all.", numberFlag(func(c *draft) *int { return &c.Log.MaxFiles }, -1, 1<<20)},
 		{[]string{"syslog"}, "", "Send log lines to syslog too.", switchFlag(func(c *draft) *bool { return &c.syslog })},
@@ -149,24 +151,20 @@ func exactFlag(field func(*draft) *int, least, most int) func(*draft, string) er
 	}
 }
 
-func portFlag(field func(*draft) *int) func(*draft, string) error {
-	return exactFlag(field, -1, 65535)
-}
-
 func durationFlag(field func(*draft) *time.Duration) func(*draft, string) error {
 	return func(c *draft, s string) error {
 		d, err := time.ParseDuration(s)
-		if err != nil || d < 0 {
+		if err != nil {
 			return fmt.Errorf("%q is no duration such as \"30s\"", s)
 		}
-		*field(c) = d
+		*field(c) = max(d, 0)
 		return nil
 	}
 }
 
 func (c *draft) addMeta(s string) error {
-	key, val, ok := strings.Cut(s, ":")
-	if !ok || key == "" {
+	key, val, _ := strings.Cut(s, ":")
+	if key == "" {
 		return fmt.Errorf("%q is not key:value", s)
 	}
 	if c.Node.Meta == nil {
@@ -187,18 +185,19 @@ func (c *draft) hostID(s string) error {
 // arguments is the parsed command line.
 type arguments struct {
 	dev   bool
-	files []path // in the order given
-	hcl   bool   // files whose names do not say otherwise are HCL
-	apply []func(*draft) error
+	files []path               // in the order given
+	hcl   bool                 // files whose names do not say otherwise are HCL
+	texts []string             // of -hcl
+	lists []func(*draft) error // flags whose entries come before those of files
+	apply []func(*draft) error // all other flags
 
 	warnings []string // of flags that have no effect
 }
 
-// path is a -config-file, a -config-dir or the text of an -hcl.
+// path is a -config-file or a -config-dir.
 type path struct {
 	name string
 	dir  bool
-	text string
 }
 
 // readArgs parses the command line. The error is flag.ErrHelp if -h was given.
@@ -246,7 +245,7 @@ func (a *arguments) define(fs *flag.FlagSet, o option, name string) {
 			a.files = append(a.files, path{name: s, dir: name == "config-dir"})
 			return nil
 		case "hcl":
-			a.files = append(a.files, path{name: "-hcl", text: s})
+			a.texts = append(a.texts, s)
 			return nil
 		case "config-format":
 			if s != "json" && s != "hcl" {
@@ -258,7 +257,11 @@ func (a *arguments) define(fs *flag.FlagSet, o option, name string) {
 		if err := o.set(&draft{}, s); err != nil { // try it now, so that the error names the flag
 			return err
 		}
-		a.apply = append(a.apply, func(c *draft) error {
+		steps := &a.apply
+		if slices.Contains([]string{"recursor", "retry-join", "retry-join-wan"}, o.names[0]) { // the lists whose order matters
+			steps = &a.lists
+		}
+		*steps = append(*steps, func(c *draft) error {
 			before := len(c.warnings)
 			err := o.set(c, s)
 			for i := range c.warnings[before:] {

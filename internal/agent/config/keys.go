@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"math"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -37,8 +38,10 @@ type draft struct {
 	skipLeaveOnInterrupt          *bool
 	needs                         []need   // of checks outside of their services
 	warnings                      []string // about flags
+	clashes                       []string // configuration files with the name of a state file
 	allowUnprotected              bool     // start although default_policy deny has no effect
 	syslog                        bool
+	uiGiven                       []string // the keys of ui_config that a file has set
 	facility                      string
 	acl                           aclDraft
 }
@@ -91,8 +94,8 @@ func (c *draft) keys() table {
 		"limits":          object(c.limitKeys()),
 		"session_ttl_min": duration(&c.Limits.SessionTTLMin),
 		"telemetry":       object(c.telemetryKeys()),
-		"ui":              boolean(&c.HTTP.UI.Enabled),
-		"ui_dir":          unlessBlank(parsed(&c.HTTP.UI.Dir, c.setUIDir)), "ui_content_path": unlessBlank(parsed(&c.HTTP.UI.Path, c.setUIPath)),
+		"ui":              c.oldUI("enabled"),
+		"ui_dir":          c.oldUI("dir"), "ui_content_path": c.oldUI("content_path"),
 		"ui_config":           object(c.uiKeys()),
 		"http_config":         object(c.httpKeys()),
 		"enable_debug":        boolean(&c.HTTP.Debug),
@@ -172,7 +175,7 @@ func (c *draft) logKeys() table {
 		"log_json":  boolean(&c.Log.JSON),
 		"log_file":  text(&c.Log.File),
 
-		"log_rotate_bytes":     number(&c.Log.MaxBytes, 0, 1<<31-1),
+		"log_rotate_bytes":     number(&c.Log.MaxBytes, 0, math.MaxInt),
 		"log_rotate_duration":  duration(&c.Log.MaxAge),
 		"log_rotate_max_files": number(&c.Log.MaxFiles, -1, 1<<20),
 
@@ -189,9 +192,8 @@ func (c *draft) addressKeys() table {
 }
 
 func (c *draft) portKeys() table {
-	port := func(p *int) setting { return exact(p, -1, 65535) }
 	return table{
-		"server": port(&c.Ports.Server), "serf_lan": port(&c.Ports.SerfLAN), "serf_wan": port(&c.Ports.SerfWAN),
+		"server": exact(&c.Ports.Server, -1, 65535), "serf_lan": exact(&c.Ports.SerfLAN, -1, 65535), "serf_wan": port(&c.Ports.SerfWAN),
 		"http": port(&c.Ports.HTTP), "https": port(&c.Ports.HTTPS), "dns": port(&c.Ports.DNS),
 		"grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the old RPC protocol is gone, use HTTP"),
 		"sidecar_min_port": unsupported(noMesh), "sidecar_max_port": unsupported(noMesh),
@@ -225,7 +227,7 @@ func (c *draft) limitKeys() table {
 		"kv_max_value_size":         number(&c.Limits.KVValue, 1, kv.MaxValue),
 		"txn_max_req_len":           number(&c.Limits.TxnBody, 1, maxTxnBody),
 		"request_limits": object(table{
-			"mode":       parsed(&c.Limits.Rate.Mode, c.setRateMode),
+			"mode":       unlessBlank(parsed(&c.Limits.Rate.Mode, c.setRateMode)),
 			"read_rate":  rate(&c.Limits.Rate.Read),
 			"write_rate": rate(&c.Limits.Rate.Write),
 		}),
@@ -257,10 +259,10 @@ func (c *draft) socketKeys() table {
 		"user": text(&c.Sockets.User), "group": text(&c.Sockets.Group),
 		"mode": unlessBlank(parsed(nil, func(s string) error {
 			n, err := strconv.ParseUint(s, 8, 32)
-			if err != nil || n == 0 || n > 0o777 {
+			if err != nil || n&0o777 == 0 || n > 0o7777 {
 				return fmt.Errorf("%q is no octal file mode such as \"0770\"", s)
 			}
-			c.Sockets.Mode = fs.FileMode(n)
+			c.Sockets.Mode = fs.FileMode(n).Perm()
 			return nil
 		})),
 	}
@@ -286,8 +288,36 @@ func (c *draft) telemetryKeys() table {
 	return t
 }
 
+// pageKeys are the keys of ui_config that also have an old, flat name.
+func (c *draft) pageKeys() table {
+	return table{"enabled": boolean(&c.HTTP.UI.Enabled), "dir": unlessBlank(parsed(&c.HTTP.UI.Dir, c.setUIDir)), "content_path": unlessBlank(parsed(&c.HTTP.UI.Path, c.setUIPath))}
+}
+
+// oldUI is the old name of a key of ui_config. The new name takes precedence,
+// whichever comes first.
+func (c *draft) oldUI(key string) setting {
+	s := c.pageKeys()[key]
+	set := s.set
+	s.set = func(d *decoder, v *hcl.Value) {
+		if !slices.Contains(c.uiGiven, key) {
+			set(d, v)
+		}
+	}
+	return s
+}
+
 func (c *draft) uiKeys() table {
-	t := table{"enabled": boolean(&c.HTTP.UI.Enabled), "dir": unlessBlank(parsed(&c.HTTP.UI.Dir, c.setUIDir)), "content_path": unlessBlank(parsed(&c.HTTP.UI.Path, c.setUIPath))}
+	t := table{}
+	for key, s := range c.pageKeys() {
+		set := s.set
+		s.set = func(d *decoder, v *hcl.Value) {
+			if !isBlank(v) {
+				c.uiGiven = append(c.uiGiven, key)
+			}
+			set(d, v)
+		}
+		t[key] = s
+	}
 	for _, key := range []string{"metrics_provider", "metrics_proxy", "metrics_provider_files", "metrics_provider_options_json", "dashboard_url_templates", "hcp_enabled"} {
 		t[key] = unsupported("the user interface has no such setting here")
 	}
@@ -329,6 +359,9 @@ func (c *draft) httpKeys() table {
 }
 
 func (c *draft) addBlocked(s string) error {
+	if s != "" && strings.HasPrefix("/v1/", s) {
+		s = "/v1/"
+	}
 	if !strings.HasPrefix(s, "/v1/") {
 		return fmt.Errorf("%q does not begin with \"/v1/\", and so blocks nothing", s)
 	}
@@ -337,7 +370,7 @@ func (c *draft) addBlocked(s string) error {
 }
 
 func (c *draft) addWriter(s string) error {
-	p, err := netip.ParsePrefix(s)
+	p, err := netip.ParsePrefix(strings.TrimSpace(s))
 	if err != nil {
 		return fmt.Errorf("%q is no network such as \"10.0.0.0/8\"", s)
 	}

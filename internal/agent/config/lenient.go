@@ -1,14 +1,57 @@
 package config
 
-import "praetor/internal/hcl"
+import (
+	"slices"
 
-// unwrapped returns the object in a list of one. Programs that turn HCL into JSON
-// write each block so.
+	"praetor/internal/hcl"
+)
+
+// unwrapped merges a list of objects into one. A repeated HCL block is such a
+// list, and programs that turn HCL into JSON write each block as a list of one.
 func unwrapped(v *hcl.Value) *hcl.Value {
-	if v.Kind == hcl.List && len(v.Items) == 1 && v.Items[0].Kind == hcl.Object {
+	if v.Kind != hcl.List || len(v.Items) == 0 || slices.ContainsFunc(v.Items, func(item *hcl.Value) bool { return item.Kind != hcl.Object }) {
+		return v
+	}
+	if len(v.Items) == 1 {
 		return v.Items[0]
 	}
-	return v
+	merged := &hcl.Value{Kind: hcl.Object, At: v.At}
+	for _, item := range v.Items {
+		merged.Members = append(merged.Members, item.Members...)
+	}
+	joinRepeated(merged)
+	return merged
+}
+
+// joinRepeated turns the lists and objects that share a key into one list, at
+// every depth, as Consul's HCL decoder does.
+func joinRepeated(v *hcl.Value) {
+	for _, item := range v.Items {
+		joinRepeated(item)
+	}
+	var members []hcl.Member
+	first := map[string]int{} // index in members
+	for _, m := range v.Members {
+		joinRepeated(m.Value)
+		if m.Value.Kind == hcl.List || m.Value.Kind == hcl.Object {
+			if i, ok := first[m.Key]; ok {
+				before := members[i].Value
+				members[i].Value = &hcl.Value{Kind: hcl.List, At: before.At, Items: append(items(before), items(m.Value)...)}
+				continue
+			}
+			first[m.Key] = len(members)
+		}
+		members = append(members, m)
+	}
+	v.Members = members
+}
+
+// items returns the items of a list, or any other value as the only item.
+func items(v *hcl.Value) []*hcl.Value {
+	if v.Kind == hcl.List {
+		return v.Items
+	}
+	return []*hcl.Value{v}
 }
 
 // oneOrMore is for a block that may be repeated, such as a service.

@@ -105,19 +105,35 @@ func load(args []string, env Environment) (*Config, []string, error) {
 	if a.dev {
 		c.dev()
 	}
+	if err := c.applyFlags(a.lists); err != nil {
+		return nil, a.warnings, err
+	}
 	warnings, err := c.readFiles(a.files, a.hcl, env)
 	warnings = append(a.warnings, warnings...)
 	if err != nil {
 		return nil, warnings, err
 	}
-	for _, set := range a.apply {
-		if err := set(c); err != nil {
-			return nil, warnings, fmt.Errorf("command line: %w", err)
+	if err := c.applyFlags(a.apply); err != nil {
+		return nil, warnings, err
+	}
+	for _, text := range a.texts {
+		w, err := c.merge("-hcl", true, []byte(text))
+		if warnings = append(warnings, w...); err != nil {
+			return nil, warnings, err
 		}
 	}
 	warnings = append(warnings, c.warnings...)
 	more, err := c.finish(env)
 	return &c.Config, append(warnings, more...), err
+}
+
+func (c *draft) applyFlags(flags []func(*draft) error) error {
+	for _, set := range flags {
+		if err := set(c); err != nil {
+			return fmt.Errorf("command line: %w", err)
+		}
+	}
+	return nil
 }
 
 // defaults returns the configuration without any files or flags.
@@ -165,8 +181,6 @@ func (c *draft) readFiles(paths []path, isHCL bool, env Environment) (warnings [
 	for _, p := range paths {
 		var w []string
 		switch {
-		case p.text != "":
-			w, err = c.merge(p.name, true, []byte(p.text))
 		case p.dir:
 			w, err = c.readDir(p.name, isHCL, env)
 		default:
@@ -193,6 +207,9 @@ func (c *draft) readDir(dir string, isHCL bool, env Environment) (warnings []str
 		return nil, fmt.Errorf("-config-dir: %w", err)
 	}
 	for _, name := range names {
+		if c.isState(name, env) {
+			continue
+		}
 		if filepath.Ext(name) != extension(name) {
 			warnings = append(warnings, fmt.Sprintf("%s is left out, as in Consul: its name must end in %s", name, extension(name)))
 			continue
@@ -228,7 +245,10 @@ func (c *draft) readFile(name string, isHCL bool, env Environment) ([]string, er
 	if err != nil {
 		return nil, fmt.Errorf("-config-file: %w", err)
 	}
-	return c.merge(name, extension(name) == ".hcl" || isHCL && extension(name) != ".json", text)
+	if slices.Contains(stateFiles, filepath.Base(name)) {
+		c.clashes = append(c.clashes, name)
+	}
+	return c.merge(name, isHCL || extension(name) == ".hcl", text)
 }
 
 // merge adds the settings of one file.

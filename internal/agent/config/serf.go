@@ -1,10 +1,9 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
-	"time"
+	"strings"
 )
 
 // finishSerf parses where gossip listens, and for whom.
@@ -14,10 +13,9 @@ func (c *draft) finishSerf() (err error) {
 		to        *netip.Addr
 		networks  []string
 		allowed   *[]netip.Prefix
-		forget    time.Duration
 	}{
-		{"serf_lan", c.serfLAN, &c.Addresses.SerfLAN, c.allowedLAN, &c.Join.AllowedLAN, c.Join.ForgetLAN},
-		{"serf_wan", c.serfWAN, &c.Addresses.SerfWAN, c.allowedWAN, &c.Join.AllowedWAN, c.Join.ForgetWAN},
+		{"serf_lan", c.serfLAN, &c.Addresses.SerfLAN, c.allowedLAN, &c.Join.AllowedLAN},
+		{"serf_wan", c.serfWAN, &c.Addresses.SerfWAN, c.allowedWAN, &c.Join.AllowedWAN},
 	} {
 		if s.bind != "" {
 			if *s.to, err = parseAddr(s.bind); err != nil {
@@ -25,14 +23,11 @@ func (c *draft) finishSerf() (err error) {
 			}
 		}
 		for _, n := range s.networks {
-			p, err := netip.ParsePrefix(n)
+			p, err := netip.ParsePrefix(strings.TrimSpace(n))
 			if err != nil {
 				return fmt.Errorf("%s_allowed_cidrs: %q is no network such as \"10.0.0.0/8\"", s.key, n)
 			}
 			*s.allowed = append(*s.allowed, p.Masked())
-		}
-		if s.forget <= 0 {
-			return errors.New("reconnect_timeout must be positive, such as \"72h\"")
 		}
 	}
 	return nil

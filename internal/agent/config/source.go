@@ -96,7 +96,8 @@ func (s source) parse(isHCL bool) (*hcl.Value, error) {
 		return nil, fmt.Errorf("%s: file has more than %d bytes", s.name, maxFile)
 	}
 	read := hcl.Parse
-	if !isHCL || bytes.HasPrefix(bytes.TrimSpace(s.text), []byte("{")) {
+	isJSON := !isHCL || bytes.HasPrefix(bytes.TrimSpace(s.text), []byte("{"))
+	if isJSON {
 		var raw json.RawMessage
 		if err := json.Unmarshal(s.text, &raw); err != nil {
 			return nil, s.syntax(err)
@@ -107,6 +108,9 @@ func (s source) parse(isHCL bool) (*hcl.Value, error) {
 	var wrong *hcl.Error
 	if errors.As(err, &wrong) {
 		return nil, s.syntaxError(wrong.At, wrong.Problem)
+	}
+	if err == nil && !isJSON {
+		joinRepeated(v)
 	}
 	return v, err
 }

@@ -14,8 +14,10 @@ const (
 // Consul, and its log says which keys have no effect.
 var unsupportedKeys = map[string]string{
 	"connect": noMesh, "config_entries": noMesh, "enable_central_service_config": noMesh, "xds": noMesh,
-	"auto_config": noMesh, "peering": noMesh, "default_intention_policy": noMesh,
+	"peering": noMesh, "default_intention_policy": noMesh,
 	"primary_gateways": noMesh, "primary_gateways_interval": noMesh,
+	"auto_config": "clients receive no gossip key, TLS certificates or ACL token from the servers; set encrypt, tls and acl.tokens in each client's files",
+
 	"namespace": noTenant, "partition": noTenant, "segment": noTenant, "segments": noTenant, "license_path": noTenant,
 	"segment_limit": noTenant, "segment_name_limit": noTenant,
 	"audit": noTenant, "locality": noTenant, "reporting": noTenant, "cloud": noTenant,
@@ -48,7 +50,7 @@ var ignoredKeys = []string{
 	"disable_http_unprintable_char_filter",
 	"disable_remote_exec", // there is no remote execution
 	"snapshot_agent",      // for another program
-	"version", "version_prerelease", "revision", "build_date",
+	"version", "version_prerelease", "version_metadata", "revision", "build_date",
 }
 
 // unsupportedFlags are the same for flags.

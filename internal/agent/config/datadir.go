@@ -1,0 +1,61 @@
+package config
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+)
+
+// stateFiles are the JSON files that an agent keeps at the top of its data
+// directory, which may also be a configuration directory.
+var stateFiles = []string{
+	"acl-tokens.json", "cluster.json", "datacenters.json", "gossip-wan.json", "gossip.json",
+	"peers.json", "reports.json", "server-settings.json", "wan.json",
+}
+
+// isState reports whether a file in a configuration directory is an agent's
+// state. The name is not enough, because gossip.json is also a common name for
+// the file with the encryption key. And data_dir may not be known yet, so a data
+// directory is recognized by its node-id file.
+func (c *draft) isState(name string, env Environment) bool {
+	if !slices.Contains(stateFiles, filepath.Base(name)) {
+		return false
+	}
+	if _, err := env.ReadFile(filepath.Join(filepath.Dir(name), "node-id")); err != nil {
+		return false
+	}
+	text, err := env.ReadFile(name)
+	if err != nil {
+		return false
+	}
+	var members map[string]json.RawMessage
+	if json.Unmarshal(text, &members) != nil {
+		return json.Valid(text) // a syntax error must be reported
+	}
+	keys := c.keys()
+	for key := range members {
+		if _, ok := keys[key]; ok { // not keys.find: state has keys such as "Datacenter"
+			return false
+		}
+	}
+	return true
+}
+
+func (c *draft) finishDataDir(Environment) (warnings []string, err error) {
+	s := &c.Storage
+	switch {
+	case s.Memory && s.Dir != "":
+		s.Dir = ""
+		return []string{"data_dir has no effect with -dev: all data is lost when the agent stops"}, nil
+	case !s.Memory && s.Dir == "":
+		return nil, errors.New("data_dir must be given, with -data-dir or in a file; or try things out with -dev")
+	}
+	for _, name := range c.clashes {
+		if !s.Memory && filepath.Dir(name) == filepath.Clean(s.Dir) {
+			return nil, fmt.Errorf("%s is in data_dir, where the agent would overwrite it with its own state: rename the file", name)
+		}
+	}
+	return nil, nil
+}

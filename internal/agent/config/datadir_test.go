@@ -1,0 +1,32 @@
+package config
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A state file that is missing from the list breaks the restart of an agent
+// whose data directory is also its configuration directory.
+func TestStateFilesAreComplete(t *testing.T) {
+	literal := regexp.MustCompile(`"([\w-]+\.(?:json|hcl))"`)
+	err := filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		for _, m := range literal.FindAllStringSubmatch(string(text), -1) {
+			if !slices.Contains(stateFiles, m[1]) {
+				t.Errorf("%s names %s, which is not in stateFiles", path, m[1])
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

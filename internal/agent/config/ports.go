@@ -1,0 +1,88 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"net/netip"
+	"strconv"
+
+	"praetor/internal/hcl"
+)
+
+// port stores a port that can be turned off. As in Consul, 0 and all negative
+// numbers do that.
+func port(p *int) setting {
+	return whole(p, func(d *decoder, v *hcl.Value, n int) {
+		switch {
+		case n > math.MaxUint16:
+			d.fail(v.At, "expected a whole number from -1 to 65535, found %s", v.Text)
+		case n <= 0:
+			*p = -1
+		default:
+			*p = n
+		}
+	})
+}
+
+// portFlag differs from port for 0, which lets the system choose: command lines
+// that were written for Praetor rely on that.
+func portFlag(field func(*draft) *int) func(*draft, string) error {
+	return func(c *draft, s string) error {
+		n, err := strconv.Atoi(s)
+		if err != nil || n > math.MaxUint16 {
+			return fmt.Errorf("%q is no whole number from -1 to 65535", s)
+		}
+		*field(c) = max(n, -1)
+		return nil
+	}
+}
+
+// finishPorts checks that no two listeners have the same address and port.
+func (c *draft) finishPorts(Environment) (warnings []string, err error) {
+	p, a := &c.Ports, &c.Addresses
+	type listener struct {
+		key string
+		at  netip.AddrPort
+	}
+	var all []listener
+	add := func(key string, port int, addrs ...netip.Addr) {
+		for _, at := range listen(addrs, port) {
+			all = append(all, listener{key, at})
+		}
+		if port == 0 && len(addrs) > 0 {
+			warnings = append(warnings, key+" is 0, so the system chooses a port; -1 turns a port off")
+		}
+	}
+	if p.SerfWAN == 0 { // other servers could not find a port that the system chooses
+		p.SerfWAN = -1
+	}
+	add("ports.serf_lan", p.SerfLAN, cmp.Or(a.SerfLAN, a.Bind))
+	if c.Server.Enabled {
+		add("ports.server", p.Server, a.Bind)
+		add("ports.serf_wan", p.SerfWAN, cmp.Or(a.SerfWAN, a.Bind))
+	}
+	add("ports.http", p.HTTP, a.HTTP...)
+	add("ports.https", p.HTTPS, a.HTTPS...)
+	add("ports.dns", p.DNS, a.DNS...)
+	for i, l := range all {
+		for _, other := range all[:i] {
+			if overlap(l.at, other.at) {
+				return nil, fmt.Errorf("%s and %s are both %d: give one of them another port", other.key, l.key, l.at.Port())
+			}
+		}
+	}
+	switch {
+	case p.SerfLAN < 0:
+		return nil, errors.New("ports.serf_lan cannot be off: an agent is found by it")
+	case p.Server < 0 && c.Server.Enabled:
+		return nil, errors.New("ports.server cannot be off on a server: other agents send their requests to it")
+	}
+	return warnings, nil
+}
+
+// overlap reports whether two listeners would collide.
+func overlap(a, b netip.AddrPort) bool {
+	return a.Port() == b.Port() && a.Port() != 0 && (a.Addr() == b.Addr() || a.Addr().IsUnspecified() || b.Addr().IsUnspecified())
+}
