@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/api/filter"
 	"praetor/internal/access/login"
 	"praetor/internal/acl"
 	"praetor/internal/network"
@@ -103,39 +102,12 @@ func (a *API) bindingPut(c *call) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		_, err = selects(b.Selector, verifier.Example())
+		_, err = login.Selects(verifier, b.Selector, verifier.Example())
 		if err = cmp.Or(err, b.Bind(new(acl.Token), s, a.cfg.Datacenter, verifier.Example().Values)); err != nil {
 			return nil, fmt.Errorf("Invalid Binding Rule: %w", err)
 		}
 	}
 	return a.putWithID(c, b, &b.ID)
-}
-
-// selects reports whether claims match a selector. A name that they lack is an error.
-func selects(selector string, claims login.Claims) (bool, error) {
-	if selector == "" {
-		return true, nil
-	}
-	schema, groups := filter.Schema[login.Claims]{}, map[string]filter.Schema[login.Claims]{}
-	add := func(name string, f filter.Field[login.Claims]) {
-		group, field, _ := strings.Cut(name, ".")
-		if groups[group] == nil {
-			groups[group] = filter.Schema[login.Claims]{}
-			schema[group] = filter.Struct(func(c login.Claims) login.Claims { return c }, groups[group])
-		}
-		groups[group][field] = f
-	}
-	for name := range claims.Values {
-		add(name, filter.Text(func(c login.Claims) string { return c.Values[name] }))
-	}
-	for name := range claims.Lists {
-		add(name, filter.Texts(func(c login.Claims) []string { return c.Lists[name] }))
-	}
-	matches, err := filter.New(selector, schema)
-	if err != nil {
-		return false, fmt.Errorf("Selector %w", err)
-	}
-	return matches(claims), nil
 }
 
 // The bounds of logins, which need no token.
@@ -206,7 +178,7 @@ func (a *API) aclLogin(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := a.boundToken(m, claims)
+	t, err := a.boundToken(m, verifier, claims)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", acl.ErrDenied, err)
 	}
@@ -217,7 +189,7 @@ func (a *API) aclLogin(c *call) (any, error) {
 }
 
 // boundToken returns a new token with what the binding rules give for the claims.
-func (a *API) boundToken(m *acl.AuthMethod, claims login.Claims) (*acl.Token, error) {
+func (a *API) boundToken(m *acl.AuthMethod, verifier login.Method, claims login.Claims) (*acl.Token, error) {
 	t := &acl.Token{AccessorID: a.newID(), SecretID: a.newID(), Description: "token created via login",
 		Local: m.TokenLocality != "global", AuthMethod: m.Name, CreateTime: a.cfg.Now()}
 	if ttl, _ := time.ParseDuration(m.MaxTokenTTL); ttl > 0 {
@@ -225,7 +197,7 @@ func (a *API) boundToken(m *acl.AuthMethod, claims login.Claims) (*acl.Token, er
 	}
 	s := a.cfg.Store.View().ACL
 	for _, b := range bindingsOf(s, m.Name, nil) {
-		matches, err := selects(b.Selector, claims)
+		matches, err := login.Selects(verifier, b.Selector, claims)
 		if matches {
 			err = b.Bind(t, s, a.cfg.Datacenter, claims.Values)
 		}

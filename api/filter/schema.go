@@ -204,6 +204,25 @@ func Map[T, V any](get func(T) map[string]V, value Field[V]) Field[T] {
 	}
 }
 
+// Sparse returns a field that contains a map whose possible keys are known.
+// Unlike in a Map, selecting any other key is an error, and a missing key has
+// the zero value. The operator in reports whether a key is present.
+func Sparse[T, V any](get func(T) map[string]V, keys []string, value Field[V]) Field[T] {
+	fields := Schema[T]{}
+	for _, key := range keys {
+		fields[key] = func(m *match, at int) (test[T], error) {
+			ok, err := value(m, at)
+			return func(in *scope, v T) bool { return ok(in, get(v)[key]) }, err
+		}
+	}
+	return func(m *match, at int) (test[T], error) {
+		if at == len(m.path) {
+			return mapItself(m, get, value)
+		}
+		return fields.compile(m, at)
+	}
+}
+
 // mapItself returns the test of a match of the map itself, not of one of its
 // values.
 func mapItself[T, V any](m *match, get func(T) map[string]V, value Field[V]) (test[T], error) {

@@ -111,8 +111,23 @@ func (r *reader) readMethod(f fields) {
 
 func (r *reader) readBinding(f fields) {
 	b := new(acl.BindingRule)
-	f.into(b)
-	r.keep(acl.OpCreate, b)
+	if f.into(b); r.keep(acl.OpCreate, b) {
+		r.checkBinding(b)
+	}
+}
+
+// checkBinding reports a binding rule that fails on its auth method's example claims.
+func (r *reader) checkBinding(b *acl.BindingRule) {
+	m := acl.Get[*acl.AuthMethod](r.state.ACL, b.AuthMethod, nil)
+	method, err := login.New(nil, m.Type, m.Config)
+	if err != nil {
+		return // readMethod has reported it
+	}
+	if _, err := login.Selects(method, b.Selector, method.Example()); err != nil {
+		r.note(b.ID, "ACL binding rule cannot be evaluated, so every login with %s is denied until it is updated: %v", m.Name, err)
+	} else if err := b.Bind(new(acl.Token), r.state.ACL, "dc1", method.Example().Values); err != nil { // any datacenter will do
+		r.note(b.ID, "ACL binding rule cannot be evaluated, so the logins with %s that it selects are denied until it is updated: %v", m.Name, err)
+	}
 }
 
 func (r *reader) readToken(f fields) {

@@ -52,3 +52,22 @@ func TestAnAuthMethodThatCannotWorkIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestABindingRuleThatCannotBeEvaluatedIsReported(t *testing.T) {
+	for _, c := range []struct{ selector, name, note string }{
+		{`"nomad_service" in value`, "${value.nomad_service}", ""},
+		{`value.team == ops`, "web", "every login with m is denied"},
+		{`value.nomad_service ==`, "web", "every login with m is denied"},
+		{"", "${value.team}", "no value for ${value.team}"},
+	} {
+		r := aclReader()
+		r.readMethod(fields{"Name": "m", "Type": "jwt", "Config": map[string]any{
+			"JWKSURL": "https://issuer.test", "ClaimMappings": map[string]any{"s": "nomad_service"},
+		}})
+		r.readBinding(fields{"ID": "rule", "AuthMethod": "m", "Selector": c.selector, "BindType": "service", "BindName": c.name})
+		kept := acl.Get[*acl.BindingRule](r.state.ACL, "rule", nil) != nil
+		if !kept || !strings.Contains(fmt.Sprint(r.notes), c.note) || c.note == "" && len(r.notes) > 0 {
+			t.Errorf("%+v: kept %v, notes %v", c, kept, r.notes)
+		}
+	}
+}

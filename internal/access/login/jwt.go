@@ -84,9 +84,12 @@ func (j *jwt) mistake() error {
 }
 
 func (j *jwt) Example() Claims {
-	c, _ := j.mapped(nil) // a missing claim is no error
-	for name := range c.Values {
-		c.Values[name] = "x"
+	c := Claims{map[string]string{}, map[string][]string{}}
+	for _, name := range j.ClaimMappings {
+		c.Values["value."+name] = "x"
+	}
+	for _, name := range j.ListClaimMappings {
+		c.Lists["list."+name] = nil
 	}
 	return c
 }
@@ -140,7 +143,7 @@ func (j *jwt) check(claims object, now float64) error {
 }
 
 // mapped returns the claims under their names in binding rules. A claim that is missing
-// or null is empty. One of the wrong type is an error, or it would pass a selector with !=.
+// or null is left out. One of the wrong type is an error, or it would pass a selector with !=.
 func (j *jwt) mapped(claims object) (Claims, error) {
 	c := Claims{map[string]string{}, map[string][]string{}}
 	for _, from := range slices.Sorted(maps.Keys(j.ClaimMappings)) {
@@ -149,8 +152,9 @@ func (j *jwt) mapped(claims object) (Claims, error) {
 		if !found || !ok && v != nil {
 			return Claims{}, wrongType("claim", from)
 		}
-		to := "value." + j.ClaimMappings[from]
-		c.Values[to] = cmp.Or(c.Values[to], value)
+		if to := "value." + j.ClaimMappings[from]; v != nil {
+			c.Values[to] = cmp.Or(c.Values[to], value)
+		}
 	}
 	for _, from := range slices.Sorted(maps.Keys(j.ListClaimMappings)) {
 		v, found := claim(claims, from)
@@ -158,8 +162,9 @@ func (j *jwt) mapped(claims object) (Claims, error) {
 		if !found || !ok && v != nil {
 			return Claims{}, wrongType("claim", from)
 		}
-		to := "list." + j.ListClaimMappings[from]
-		c.Lists[to] = append(c.Lists[to], list...)
+		if to := "list." + j.ListClaimMappings[from]; v != nil {
+			c.Lists[to] = append(c.Lists[to], list...)
+		}
 	}
 	return c, nil
 }

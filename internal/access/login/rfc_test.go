@@ -71,7 +71,7 @@ func TestAClaimOfTheWrongTypeIsRejected(t *testing.T) {
 	}
 	for claims, want := range map[string]string{
 		`{"exp":2000100.5,"env":true,"a":[{"b":7}],"groups":"one"}`: "{map[value.b:7 value.env:true] map[list.g:[one]]}",
-		`{"iat":2000000,"env":null,"a":[],"groups":["","x"]}`:       "{map[value.b: value.env:] map[list.g:[x]]}",
+		`{"iat":2000000,"env":null,"a":[],"groups":["","x"]}`:       "{map[] map[list.g:[x]]}",
 	} {
 		if c, err := m.Verify(t.Context(), sign(edKey, "EdDSA", claims), now); err != nil || fmt.Sprint(c) != want {
 			t.Errorf("%s: %v, %v", claims, c, err)
