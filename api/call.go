@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/early"
 	"praetor/internal/redact"
 	"praetor/internal/state"
 	"praetor/internal/wire"
@@ -180,8 +181,9 @@ func (c *call) sendStream(run stream) int {
 	return http.StatusOK
 }
 
-// fail answers with the text and status of an error, and returns the status.
-func fail(w http.ResponseWriter, err error) int {
+// refuse answers with the text and status of an error, even while the body is still
+// arriving, and returns the status.
+func refuse(w http.ResponseWriter, r *http.Request, err error) int {
 	status := statusOf(err)
 	var m *methodError
 	if errors.As(err, &m) {
@@ -192,49 +194,7 @@ func fail(w http.ResponseWriter, err error) int {
 	if errors.Is(err, context.Canceled) { // the agent stops: if the client had cancelled, nobody would read this
 		text = stopping
 	}
-	text = shorten(redact.Text(text))
-	h := w.Header()
-	h.Set("Content-Type", "text/plain; charset=utf-8")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Content-Length", strconv.Itoa(len(text)+1)) // without a length, the client would wait while answerEarly still reads
-	w.WriteHeader(status)
-	_, _ = io.WriteString(w, text+"\n") // an error means that the client has disconnected
-	return status
-}
-
-// drainTimeout is how long a client may go on sending after it was answered.
-const drainTimeout = 5 * time.Second
-
-// mayBeLong reports whether a request's body may be longer than what net/http
-// itself reads of a body that the handler has not read.
-func mayBeLong(r *http.Request) bool { return r.ContentLength < 0 || r.ContentLength > 256<<10 }
-
-// answerEarly answers a request while its client may still be sending the body,
-// and then reads on for a while. Otherwise the client would find its connection
-// broken and might never see the answer. HTTP/2 does not need this: a server
-// can tell the client to stop sending.
-func answerEarly(w http.ResponseWriter, r *http.Request, answer func()) {
-	rc := http.NewResponseController(w)
-	wait := r.ProtoMajor < 2 && rc.EnableFullDuplex() == nil
-	answer()
-	if !wait {
-		return
-	}
-	_ = rc.Flush()
-	_ = rc.SetReadDeadline(time.Now().Add(drainTimeout))
-	_, _ = io.Copy(io.Discard, r.Body)
-}
-
-// refuse answers with an error, even while the body is still arriving, and
-// returns the status.
-func refuse(w http.ResponseWriter, r *http.Request, err error) (status int) {
-	if !mayBeLong(r) && statusOf(err) != http.StatusRequestEntityTooLarge {
-		return fail(w, err)
-	}
-	answerEarly(w, r, func() {
-		w.Header().Set("Connection", "close")
-		status = fail(w, err)
-	})
+	early.Reject(w, r, shorten(redact.Text(text)), status)
 	return status
 }
 
@@ -242,13 +202,13 @@ func refuse(w http.ResponseWriter, r *http.Request, err error) (status int) {
 // still arriving.
 func (c *call) forward(h http.Handler) {
 	c.waited = true // for the network and the other agent
-	if !mayBeLong(c.r) {
+	if !early.MayBeLong(c.r) {
 		h.ServeHTTP(c.w, c.r)
 		return
 	}
 	r := c.r.WithContext(c.r.Context())
-	r.Body = io.NopCloser(c.r.Body) // answerEarly reads on
-	answerEarly(c.w, c.r, func() { h.ServeHTTP(flushingWriter{c.w}, r) })
+	r.Body = io.NopCloser(c.r.Body) // early.Respond reads on
+	early.Respond(c.w, c.r, func() { h.ServeHTTP(flushingWriter{c.w}, r) })
 }
 
 // flushingWriter sends everything at once. The HTTP/2 transport waits for the

@@ -30,7 +30,7 @@ func (c *call) encode(status int, v any) int {
 	case err != nil && out.begun():
 		panic(http.ErrAbortHandler) // so that no client takes a part of the answer for the whole
 	case err != nil:
-		return fail(c.w, err)
+		return refuse(c.w, c.r, err)
 	case c.q.flag("pretty"):
 		b = indented(b)
 	}

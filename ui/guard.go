@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"net/url"
 	"strings"
+
+	"praetor/internal/early"
 )
 
 // PageHeader is a header that the page adds to what it writes. A page of another
@@ -23,7 +25,7 @@ type guard struct {
 // ServeHTTP implements http.Handler.
 func (g guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if g.foreign(r) {
-		http.Error(w, "Access is restricted: a web page of "+r.Header.Get("Origin")+" may not write to this agent", http.StatusForbidden)
+		early.Reject(w, r, "Access is restricted: a web page of "+r.Header.Get("Origin")+" may not write to this agent", http.StatusForbidden)
 		return
 	}
 	g.next.ServeHTTP(w, r)

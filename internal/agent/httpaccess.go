@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"praetor/internal/agent/config"
+	"praetor/internal/early"
 )
 
 // httpAccess decides whether a listener passes a request on to the API. It applies
@@ -28,12 +29,12 @@ func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, prefix := range f.cfg.Blocked {
 		if blocks(prefix, r.URL.Path) || blocks(prefix, f.resolve(r)) {
-			http.Error(w, "Endpoint is blocked by agent configuration", http.StatusForbidden)
+			early.Reject(w, r, "Endpoint is blocked by agent configuration", http.StatusForbidden)
 			return
 		}
 	}
 	if !f.allowsWrite(r) {
-		http.Error(w, fmt.Sprintf("Access is restricted: this agent takes no %s from %s (http_config.allow_write_http_from)",
+		early.Reject(w, r, fmt.Sprintf("Access is restricted: this agent takes no %s from %s (http_config.allow_write_http_from)",
 			r.Method, r.RemoteAddr), http.StatusForbidden)
 		return
 	}

@@ -133,7 +133,7 @@ func (f *forwarding) stepLocked(event forward.Event) forward.Effects {
 // try makes one attempt. A timer ticks the request until the response begins.
 func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(req.Context())
-	a := &watchedAttempt{cancel: cancel}
+	a := &watchedAttempt{cancel: cancel, uploading: isStream(req) && req.ProtoMajor == 2}
 	f.mu.Lock()
 	start, home := f.now(), *f.home
 	a.timer = time.AfterFunc(e.Wake-start, func() {
@@ -175,7 +175,8 @@ func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, 
 // to cancel the attempt's context when that is closed.
 type watchedAttempt struct {
 	io.ReadCloser
-	cancel context.CancelFunc
+	cancel    context.CancelFunc
+	uploading bool // the request's body streams in from an HTTP/2 client
 
 	// Guarded by sender.mu.
 	timer     *time.Timer
@@ -183,8 +184,15 @@ type watchedAttempt struct {
 	ended     bool // a late timer must do nothing
 }
 
-// Close implements io.Closer.
+// Close implements io.Closer. The HTTP/2 transport's Close waits for its pending read
+// of the request's body, unless the context has ended. An HTTP/2 client that sees an
+// early rejection stops sending and waits for the end of the response, so the two would
+// wait for each other. An HTTP/1 client relies on Content-Length instead, and its body
+// must not be in use when the handler returns.
 func (a *watchedAttempt) Close() error {
+	if a.uploading {
+		a.cancel()
+	}
 	defer a.cancel()
 	return a.ReadCloser.Close()
 }

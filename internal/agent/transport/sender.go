@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"praetor/internal/early"
 	"praetor/internal/roster"
 	"praetor/internal/state"
 )
@@ -100,7 +101,7 @@ func (s *sender) proxy(t http.RoundTripper) http.Handler {
 func answerError(w http.ResponseWriter, req *http.Request, err error) {
 	var broken brokenBody
 	if errors.As(err, &broken) {
-		http.Error(w, fmt.Sprintf("Failed to read the request's body: %v", broken), http.StatusBadRequest)
+		early.Error(w, fmt.Sprintf("Failed to read the request's body: %v", broken), http.StatusBadRequest)
 		return
 	}
 	status := http.StatusInternalServerError
@@ -110,7 +111,7 @@ func answerError(w http.ResponseWriter, req *http.Request, err error) {
 	case req.Context().Err() != nil:
 		err = fmt.Errorf("The agent is stopping, ask another one: %w", err)
 	}
-	http.Error(w, err.Error(), status)
+	early.Error(w, err.Error(), status)
 }
 
 // reads reports whether a request changes nothing.

@@ -1,0 +1,58 @@
+package transport
+
+import (
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"testing"
+	"time"
+
+	"praetor/internal/roster"
+	"praetor/swim"
+)
+
+// An HTTP/2 client stops sending when it sees a rejection, and waits for the end of
+// the response. That end must not depend on more of the request's body.
+func TestARejectionEndsWhileTheBodyIsStalled(t *testing.T) {
+	const sent = 1000
+	behind := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		io.CopyN(io.Discard, r.Body, sent) // the proxy now waits for more
+		http.Error(w, "no", http.StatusForbidden)
+	}))
+	behind.EnableHTTP2 = true
+	behind.Config.Protocols = new(http.Protocols)
+	behind.Config.Protocols.SetUnencryptedHTTP2(true)
+	behind.Start()
+	defer behind.Close()
+
+	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
+	tr := &http.Transport{Protocols: behind.Config.Protocols}
+	defer tr.CloseIdleConnections()
+	r.transport = tr
+	at := netip.MustParseAddrPort(behind.Listener.Addr().String())
+	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(at.Addr(), 1), Tags: roster.ServerTags("dc1", "1", int(at.Port()))}}, "client")
+	front := httptest.NewUnstartedServer(r.Proxy())
+	front.EnableHTTP2 = true
+	front.StartTLS()
+	defer front.Close()
+	client := front.Client()
+	client.Timeout = 20 * time.Second
+
+	for _, length := range []int64{100_000, 800_000, -1} {
+		body, sender := io.Pipe()
+		defer sender.Close()
+		go sender.Write(make([]byte, sent))
+		req, _ := http.NewRequest("PUT", front.URL+"/v1/kv/a", body)
+		req.ContentLength = length
+		resp, err := client.Do(req)
+		if err != nil {
+			t.Fatalf("length %d: %v", length, err)
+		}
+		text, err := io.ReadAll(resp.Body)
+		if resp.Body.Close(); err != nil || string(text) != "no\n" {
+			t.Errorf("length %d: got %q, %v", length, text, err)
+		}
+	}
+}
