@@ -1,8 +1,10 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
+	"time"
 
 	"praetor/catalog"
 	"praetor/internal/state"
@@ -18,7 +20,7 @@ type RaftServer struct {
 	// ProtocolVersion is a field that Consul's clients expect: the version of
 	// Raft in which servers have IDs.
 	ProtocolVersion string
-	// LastIndex is the end of its log as the leader knows it. A stale read has none.
+	// LastIndex is the end of its log as the leader knows it. Without a leader, it is 0.
 	LastIndex uint64 `json:",omitempty"`
 }
 
@@ -57,13 +59,7 @@ func (a *API) raftConfiguration(c *call) (any, error) {
 		}
 	}
 	servers, index := a.cfg.Store.RaftServers()
-	last := map[string]uint64{}
-	if c.q.mode != state.Stale {
-		health, _ := a.cfg.Store.ServerHealth(c.r.Context()) // the list is of use without the indexes, too
-		for _, s := range health.Servers {
-			last[string(s.ID)] = uint64(s.LastIndex)
-		}
-	}
+	last := a.lastIndexes(c)
 	for i := range servers {
 		s := &servers[i]
 		s.ProtocolVersion, s.LastIndex = raftProtocol, last[s.ID]
@@ -72,6 +68,28 @@ func (a *API) raftConfiguration(c *call) (any, error) {
 		}
 	}
 	return RaftConfiguration{Servers: append([]RaftServer{}, servers...), Index: index}, nil
+}
+
+// staleIndexTimeout is how long a stale read of the configuration waits for the leader.
+const staleIndexTimeout = 250 * time.Millisecond
+
+// lastIndexes asks the leader for the end of each server's log, by ID. The list of
+// servers is useful without them, so a failure is no error.
+func (a *API) lastIndexes(c *call) map[string]uint64 {
+	ctx, last := c.r.Context(), map[string]uint64{}
+	if c.q.mode == state.Stale {
+		if a.cfg.Store.Leader() == "" {
+			return nil
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, staleIndexTimeout)
+		defer cancel()
+	}
+	health, _ := a.cfg.Store.ServerHealth(ctx)
+	for _, s := range health.Servers {
+		last[string(s.ID)] = uint64(s.LastIndex)
+	}
+	return last
 }
 
 // raftRemovePeer removes a server from the configuration. It answers when the

@@ -5,6 +5,7 @@ import "strings"
 // absentCommands are the commands of Consul that are not here, each with the
 // reason or with what to use instead.
 var absentCommands = []struct{ names, why string }{
+	{"troubleshoot ports", "'praetor members' shows which agents are reachable; test a single port with a tool such as nc"},
 	{"connect,intention,config,troubleshoot,resource", "there is no service mesh here"},
 	{"peering,services export,services exported-services", "there is no peering here; 'praetor join -wan' connects datacenters"},
 	{"namespace,partition,license", "there are no namespaces, partitions and licences here"},

@@ -240,7 +240,7 @@ func (a *Agent) buildAPI(ctx context.Context) {
 func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 	c := api.Config{
 		Datacenter: a.cfg.Node.Datacenter, Agent: agentAPI{a, a.services},
-		MaxWaiting: a.cfg.Limits.Blocking, MaxValue: a.cfg.Limits.KVValue, MaxTxn: a.cfg.Limits.TxnBody,
+		MaxWaiting: a.cfg.Limits.Blocking, MaxValue: a.cfg.Limits.KVValue, MaxTxn: max(a.cfg.Limits.TxnBody, a.cfg.Limits.KVValue),
 		SessionTTLMin:     a.cfg.Limits.SessionTTLMin,
 		Rates:             rates(a.cfg.Limits.Rate),
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,

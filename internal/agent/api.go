@@ -12,6 +12,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/agent/services"
 	"praetor/internal/agent/telemetry"
+	"praetor/internal/roster"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/swim"
@@ -50,6 +51,11 @@ func apiMember(m swim.Member) api.Member {
 	tags := map[string]string{"id": m.ID, "segment": "", "vsn": strconv.Itoa(int(swim.MinProtocol))}
 	for k, v := range m.Tags {
 		tags[k] = v
+	}
+	// Clients such as Nomad expect VERSION:REVISION. The gossiped tag has no colon,
+	// because agents of earlier releases use all of it as the version.
+	if build, ok := tags[roster.TagBuild]; ok && !strings.Contains(build, ":") {
+		tags[roster.TagBuild] = build + ":"
 	}
 	return api.Member{
 		Name: m.Name, Addr: m.Addr.Addr().String(), Port: m.Addr.Port(), Tags: tags, Status: statusOf(m.State),

@@ -107,6 +107,12 @@ func TestTheLimitsOfTheConfigurationHold(t *testing.T) {
 	if put.Body.String() != "true" {
 		t.Errorf("a value of %d bytes: %d %s", kv.MaxValue, put.Code, put.Body)
 	}
+	txn := httptest.NewRecorder() // the higher of the two limits applies
+	h.ServeHTTP(txn, httptest.NewRequest("PUT", "/v1/txn", bytes.NewBufferString(
+		`[{"KV": {"Verb": "set", "Key": "a", "Value": "`+string(bytes.Repeat([]byte("AAAA"), 200000))+`"}}]`)))
+	if txn.Code != http.StatusOK {
+		t.Errorf("a transaction of 800 kB: %d %.100s", txn.Code, txn.Body)
+	}
 	ctx, cancel := context.WithCancel(t.Context())
 	answers := make(chan int)
 	for range 2 {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"strings"
 
 	"praetor/catalog"
 	"praetor/internal/agent/config"
@@ -22,8 +21,7 @@ func (a *Agent) catalogNode() catalog.Node {
 // nodeMeta returns the node's metadata with what every agent of Consul adds to
 // it. If there is no room for that, it is left out.
 func (a *Agent) nodeMeta() map[string]string {
-	_, release, _ := strings.Cut(a.opts.Version, "+praetor.") // as the command version prints it
-	meta := map[string]string{"consul-network-segment": "", "consul-version": release}
+	meta := map[string]string{"consul-network-segment": "", "consul-version": a.opts.Version}
 	if len(a.cfg.Node.Meta)+len(meta) > catalog.MaxMeta {
 		return a.cfg.Node.Meta
 	}

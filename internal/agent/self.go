@@ -120,6 +120,7 @@ func debugConfig(c *config.Config) map[string]any {
 		"RequestLimitsMode": c.Limits.Rate.Mode, "RequestLimitsReadRate": c.Limits.Rate.Read, "RequestLimitsWriteRate": c.Limits.Rate.Write,
 		"RetryJoinLAN": redactedList(c.Join.LAN), "RetryJoinWAN": redactedList(c.Join.WAN), "SerfPortLAN": c.Ports.SerfLAN, "SerfPortWAN": c.Ports.SerfWAN,
 		"ServerMode": c.Server.Enabled, "ServerPort": c.Ports.Server, "SkipLeaveOnInt": !c.Leave.OnInterrupt, "TxnMaxReqLen": c.Limits.TxnBody,
+		"ConnectEnabled": false, "GRPCPort": -1, "GRPCTLSPort": -1, // Nomad warns if these are missing
 	}
 }
 

@@ -36,7 +36,7 @@ export const members = {
       return found.length ? rows({
         name: 'Members', items: found, selected: () => false, href: m => link('nodes', m.Name), look: stateOf,
         row: m => html`${sign(stateOf(m))}<b>${m.Name}</b>${m.Tags.role === 'consul' ? html`<span class="tag role">${icon('cluster')}server</span>` : html`<span class="role"></span>`}<span class="mono dim">${m.Addr}:${m.Port}</span>
-          <span class="dim build">${m.Tags.build}</span><span class="amount">${states[m.Status] ?? m.Status}</span>`,
+          <span class="dim build">${m.Tags.build?.split(':')[0]}</span><span class="amount">${states[m.Status] ?? m.Status}</span>`,
       }) : empty('No member matches')
     })}`, nothing),
 }

@@ -1,0 +1,26 @@
+package agent
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// Nomad logs a warning at every start for each of these that is missing.
+func TestSelfHasWhatNomadReads(t *testing.T) {
+	a, err := startServer(t, t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer a.Stop()
+	w := httptest.NewRecorder()
+	a.api.ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
+	for _, want := range []string{`"build":"test:"`, `"ConnectEnabled":false`, `"GRPCPort":-1`} {
+		if !strings.Contains(w.Body.String(), want) {
+			t.Errorf("no %s in %s", want, w.Body)
+		}
+	}
+	if got := a.lan.Members()[0].Tags["build"]; got != "test" {
+		t.Errorf("the gossiped build tag is %q; earlier releases expect only the version", got)
+	}
+}
