@@ -120,6 +120,14 @@ func (a *ACL) takeOld(old ACL) {
 	}
 }
 
+// checksTokens reports whether finishACL will turn access control on.
+func (c *draft) checksTokens() bool {
+	if c.acl.enabled != nil {
+		return *c.acl.enabled
+	}
+	return c.ACL.Secure || c.acl.old.Primary != ""
+}
+
 func (c *draft) finishACL(Environment) (warnings []string, _ error) {
 	a, enabled := &c.ACL, c.acl.enabled
 	if a.takeOld(c.acl.old); enabled != nil {

@@ -96,8 +96,8 @@ func (c *draft) finishAddresses(env Environment) (warnings []string, err error) 
 	}
 	a.DNS, err = parseAddrs("addresses.dns", c.dnsAddr, c.client)
 	for _, h := range a.HTTP {
-		if err == nil && !h.IsLoopback() {
-			warnings = append(warnings, fmt.Sprintf("HTTP listens on %v: there are no ACLs yet, whoever reaches the port may read and write everything", h))
+		if err == nil && !h.IsLoopback() && !c.checksTokens() {
+			warnings = append(warnings, fmt.Sprintf("HTTP listens on %v: ACLs are off, so whoever reaches the port may read and write everything", h))
 		}
 	}
 	return warnings, err
