@@ -1,0 +1,37 @@
+package docs
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// delimiterRow matches the row between the head of a table and its body.
+var delimiterRow = regexp.MustCompile(`^[ :|-]*(-[ :]*\||\|[ :]*-)[ :|-]*$`)
+
+// emptyTables returns the numbers of the lines at which a table ends without a row.
+func emptyTables(lines []string) (at []int) {
+	for i, line := range lines {
+		if delimiterRow.MatchString(line) && (i+1 == len(lines) || !strings.Contains(lines[i+1], "|")) {
+			at = append(at, i+1)
+		}
+	}
+	return at
+}
+
+func TestNoTableIsEmpty(t *testing.T) {
+	sample := []string{"| a |", "|---|", "", "| a |", "|---|", "| 1 |", "", "---", "a | b", ":-- | --:"}
+	if got := emptyTables(sample); !slices.Equal(got, []int{2, 10}) {
+		t.Errorf("empty tables of the sample: lines %v, want 2 and 10", got)
+	}
+	for _, file := range pages(t) {
+		p, err := readPage(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, line := range emptyTables(p.prose()) {
+			t.Errorf(`%s:%d: the table has no rows (if its head begins with "key", -rewrite removes rows that are not configuration keys)`, file, line)
+		}
+	}
+}
