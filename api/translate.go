@@ -1,11 +1,11 @@
 package api
 
 import (
-	"cmp"
 	"net/http"
 	"strings"
 
 	"praetor/catalog"
+	"praetor/internal/address"
 )
 
 // headerTranslate is a header of requests whose client wants the addresses for the
@@ -14,12 +14,9 @@ import (
 // one has the addresses at hand.
 const headerTranslate = "X-Praetor-Translate"
 
-// tagWAN is the tag of the address that other datacenters use.
-const tagWAN = "wan"
-
 // TranslateAddresses returns a handler for the users of an agent in the given
 // datacenter. It passes requests to h, and the answers have, for nodes and services
-// of other datacenters, the address and port tagged "wan" if there is one. The
+// of other datacenters, the WAN address and port if there is one, as in DNS. The
 // addresses in TaggedAddresses stay as they are.
 func TranslateAddresses(datacenter string, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -86,16 +83,18 @@ func (c *call) translated(value any, datacenter string) any {
 }
 
 // translate translates the address of a node in another datacenter.
-func (n *Node) translate() { n.Address = cmp.Or(n.TaggedAddresses[tagWAN], n.Address) }
+func (n *Node) translate() {
+	n.Address = address.OfNode(n.Address, n.TaggedAddresses, true).Main.Address
+}
 
 // translate translates the address of a service in another datacenter.
 func (s *Service) translate() {
-	outside := s.TaggedAddresses[tagWAN]
-	s.Address, s.Port = cmp.Or(outside.Address, s.Address), cmp.Or(outside.Port, s.Port)
+	outside := address.OfService(s.Address, s.Port, s.TaggedAddresses, true).Main
+	s.Address, s.Port = outside.Address, outside.Port
 }
 
 func (s *CatalogService) translate() {
-	outside := s.ServiceTaggedAddresses[tagWAN]
-	s.Address = cmp.Or(s.TaggedAddresses[tagWAN], s.Address)
-	s.ServiceAddress, s.ServicePort = cmp.Or(outside.Address, s.ServiceAddress), cmp.Or(outside.Port, s.ServicePort)
+	outside := address.OfService(s.ServiceAddress, s.ServicePort, s.ServiceTaggedAddresses, true).Main
+	s.Address = address.OfNode(s.Address, s.TaggedAddresses, true).Main.Address
+	s.ServiceAddress, s.ServicePort = outside.Address, outside.Port
 }

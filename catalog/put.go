@@ -24,6 +24,9 @@ func (t *Txn) putNode(n *Node) {
 	if a := canonical(n.Address); a != "" {
 		t.addresses.Insert(radix.Key(a, node), node)
 	}
+	for _, a := range n.lanAddresses() {
+		t.lanNodes.Insert(radix.Key(a, node), node)
+	}
 	t.markNode(node, n)
 	t.stale = append(t.stale, instanceRef{node: node})
 }
@@ -54,6 +57,9 @@ func (t *Txn) unindexNode(node string, n *Node) {
 	if a := canonical(n.Address); a != "" {
 		t.addresses.Delete(radix.Key(a, node))
 	}
+	for _, a := range n.lanAddresses() {
+		t.lanNodes.Delete(radix.Key(a, node))
+	}
 	t.markNode(node, n)
 }
 
@@ -77,7 +83,7 @@ func (t *Txn) putService(node string, s *Service) {
 		t.dropInstance(node, old)
 		replacesService.Hit()
 	}
-	if a := canonical(s.Address); a != "" {
+	for _, a := range s.lanAddresses() {
 		t.hosts.Insert(radix.Key(a, node, s.ID), s.Service)
 	}
 	t.marks.mark(aboutNodeServices, node)
@@ -102,7 +108,7 @@ func (t *Txn) removeService(node, id string) {
 func (t *Txn) dropInstance(node string, s *Service) {
 	t.count(s, -1)
 	t.instances.Delete(radix.Key(fold(s.Service), node, s.ID))
-	if a := canonical(s.Address); a != "" {
+	for _, a := range s.lanAddresses() {
 		t.hosts.Delete(radix.Key(a, node, s.ID))
 	}
 	t.marks.mark(aboutInstances, fold(s.Service))
@@ -231,4 +237,27 @@ func (t *Txn) rebuildInstances(ref instanceRef) {
 
 func compareRefs(a, b instanceRef) int {
 	return cmp.Or(strings.Compare(a.node, b.node), strings.Compare(a.service, b.service))
+}
+
+// lanAddresses returns the IP addresses that reverse lookups find the node by.
+func (n *Node) lanAddresses() []string {
+	return canonicalIPs(n.Address, n.TaggedAddresses["lan_ipv4"], n.TaggedAddresses["lan_ipv6"])
+}
+
+// lanAddresses returns the IP addresses that reverse lookups find the service by.
+func (s *Service) lanAddresses() []string {
+	return canonicalIPs(s.Address, s.TaggedAddresses["lan_ipv4"].Address, s.TaggedAddresses["lan_ipv6"].Address)
+}
+
+// canonicalIPs returns the distinct IP addresses of a list, in canonical form.
+func canonicalIPs(addresses ...string) (ips []string) {
+	for _, a := range addresses {
+		if a == "" || slices.Contains(ips, a) {
+			continue
+		}
+		if a = canonical(a); a != "" && !slices.Contains(ips, a) {
+			ips = append(ips, a)
+		}
+	}
+	return ips
 }

@@ -44,6 +44,7 @@ type views struct {
 	ids       radix.Tree[string]    // folded node ID -> node
 	addresses radix.Tree[string]    // address, node -> node
 	hosts     radix.Tree[string]    // address, node, service ID -> service name
+	lanNodes  radix.Tree[string]    // LAN address, node -> node
 	instances radix.Tree[*Instance] // folded service name, node, service ID
 	tags      radix.Tree[int]       // service name, tag -> number of instances; see tagKey
 	statuses  radix.Tree[*Check]    // status, node, check ID
@@ -64,6 +65,7 @@ func New() *State {
 			ids:       radix.New[string](),
 			addresses: radix.New[string](),
 			hosts:     radix.New[string](),
+			lanNodes:  radix.New[string](),
 			instances: radix.New[*Instance](),
 			tags:      radix.New[int](),
 			statuses:  radix.New[*Check](),
@@ -123,7 +125,7 @@ func (s *State) NodeByIDPrefix(prefix string, w *radix.Waiter) (*Node, uint64) {
 }
 
 // NodesByAddress returns the nodes that are registered with this IP address,
-// sorted by name. Reverse DNS lookups use it.
+// sorted by name.
 func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint64) {
 	address := canonical(addr.String())
 	index := s.marks.index(aboutAddress, address, w)
@@ -135,9 +137,21 @@ func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint6
 	return nodes, index
 }
 
+// NodesByLANAddress is like NodesByAddress, but also finds a node by its tagged
+// addresses lan_ipv4 and lan_ipv6. Reverse DNS lookups use it. There is no way
+// to wait for a change, so it has no mark.
+func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
+	var nodes []*Node
+	for _, node := range s.lanNodes.All(radix.Under(canonical(addr.String())), nil) {
+		n, _ := s.nodes.Get(node, nil)
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
 // ServicesByAddress returns the sorted names of the services with an instance
-// whose own address is this IP address. Reverse DNS lookups use it. There is no
-// way to wait for a change, so it has no mark.
+// whose own address, lan_ipv4 or lan_ipv6 is this IP address. Reverse DNS lookups
+// use it. There is no way to wait for a change, so it has no mark.
 func (s *State) ServicesByAddress(addr netip.Addr) []string {
 	var names []string
 	for _, name := range s.hosts.All(radix.Under(canonical(addr.String())), nil) {

@@ -2,7 +2,6 @@ package dns
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 
 	"github.com/miekg/dns"
@@ -14,13 +13,9 @@ const (
 	maxAsked = 3 // questions to recursors
 )
 
-// host answers with an address from the catalog, which may be an IP address or
-// a name. For a name, the answer is a CNAME followed by the addresses of that
-// name.
+// host answers for a host name from the catalog: with a CNAME, followed by the
+// addresses of that name.
 func (l *lookup) host(ctx context.Context, addr string, ttl uint32) []record {
-	if ip, err := netip.ParseAddr(addr); err == nil {
-		return l.ip(ip, ttl)
-	}
 	switch l.qtype {
 	case dns.TypeA, dns.TypeAAAA, dns.TypeANY, dns.TypeCNAME:
 	default:

@@ -8,7 +8,7 @@
 // # What can be asked
 //
 //	[TAG.]NAME.service[.DC].consul         a service: A, AAAA, SRV, TXT, ANY
-//	_NAME._TAG[.service][.DC].consul       the same by RFC 2782; _tcp and _udp are no tags
+//	_NAME._TAG[.service][.DC].consul       the same by RFC 2782; _tcp is any tag; so is _udp if no instance has it
 //	NAME.query[.DC].consul                 a prepared query: as a service
 //	_NAME._tcp.query[.DC].consul           the same by RFC 2782
 //	NODE.node[.DC].consul                  a machine: A, AAAA, TXT (its metadata), ANY

@@ -14,7 +14,7 @@ func (l *lookup) healthyInstances(all []catalog.Instance, tag string) []*catalog
 	live := make([]*catalog.Instance, 0, len(all))
 	for i := range all {
 		in := &all[i]
-		if tag != "" && !slices.ContainsFunc(in.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) {
+		if tag != "" && !hasTag(in, tag) {
 			continue
 		}
 		switch health(in) {
@@ -29,6 +29,10 @@ func (l *lookup) healthyInstances(all []catalog.Instance, tag string) []*catalog
 		live = append(live, in)
 	}
 	return live
+}
+
+func hasTag(in *catalog.Instance, tag string) bool {
+	return slices.ContainsFunc(in.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
 }
 
 // health returns the worst status of an instance's checks. An unknown status

@@ -1,6 +1,7 @@
 package dns
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"math/rand/v2"
@@ -67,11 +68,11 @@ func (l *lookup) find(ctx context.Context) ([]record, error) {
 	case parent:
 		return nil, l.knownDatacenter(ctx, dc)
 	case servers:
-		return l.service(ctx, dc, catalog.ServersService, "")
+		return l.service(ctx, dc, target{name: catalog.ServersService})
 	case nodeName:
 		return l.node(ctx, dc, t.name)
 	case service:
-		return l.service(ctx, dc, t.name, t.tag)
+		return l.service(ctx, dc, t)
 	case hexAddr:
 		return l.ip(t.ip, seconds(l.h.cfg.TTL.Node)), nil
 	case query:
@@ -121,13 +122,17 @@ func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 	}
 	var found []record
 	for in := range l.shuffled(l.healthyInstances(instances, "")) {
-		ip, err := netip.ParseAddr(in.Node.Address)
-		if err != nil || len(found) == maxNameServers {
+		ips := ipsOf(l.nodeAddresses(in.Node))
+		first := cmp.Or(ips[0], ips[1])
+		if !first.IsValid() || len(found) == maxNameServers {
 			continue
 		}
-		name := nodeFQDN(in.Node.Node, dc, l.zone, ip)
+		name, ok := hostFQDN(in.Node.Node, "node", dc, l.zone)
+		if !ok {
+			name, ips = addrFQDN(first, dc, l.zone), [2]netip.Addr{first}
+		}
 		rr := &dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}
-		found = append(found, record{answer: []dns.RR{rr}, addrs: ipRRs(name, ip, ttl)})
+		found = append(found, record{answer: []dns.RR{rr}, addrs: l.targetAddrs(ctx, place{target: name, ips: ips}, ttl)})
 	}
 	if name, ok := hostFQDN(l.h.cfg.NodeName, "node", dc, l.zone); ok && len(found) == 0 {
 		rr := &dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}
@@ -147,7 +152,16 @@ func (l *lookup) node(ctx context.Context, dc, name string) ([]record, error) {
 		return nil, errNoName
 	}
 	ttl := seconds(l.h.cfg.TTL.Node)
-	found := l.host(ctx, l.nodeAddress(n), ttl)
+	var found []record
+	at := l.nodeAddresses(n)
+	for _, ip := range at.IPs {
+		if ip.IsValid() {
+			found = append(found, l.ip(ip.Addr(), ttl)...)
+		}
+	}
+	if !at.HasIP() {
+		found = l.host(ctx, at.Main.Address, ttl)
+	}
 	switch {
 	case l.qtype == dns.TypeTXT || l.qtype == dns.TypeANY:
 		for _, rr := range metaRRs(l.owner, n, ttl) {

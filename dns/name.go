@@ -33,6 +33,7 @@ type target struct {
 	dc   string     // "" for our own
 	name string     // of the node, the service or the query
 	tag  string     // "" for any
+	udp  bool       // only the instances with the tag udp, if there are any
 	ip   netip.Addr // of a hexAddr
 }
 
@@ -87,14 +88,14 @@ func splitKeyword(labels []string) (what []string, k kind, dc string) {
 }
 
 // parseService parses the part before the keyword "service". A tag may have
-// dots. In the form of RFC 2782, "_tcp" and "_udp" mean any tag, because they
-// are protocols.
+// dots. In the form of RFC 2782, "_tcp" means any tag, and so does "_udp" unless
+// an instance has the tag udp.
 func parseService(t target, what []string) target {
 	last := len(what) - 1
 	if last == 1 && strings.HasPrefix(what[0], "_") && strings.HasPrefix(what[1], "_") {
 		t.name, t.tag = what[0][1:], what[1][1:]
 		if t.tag == "tcp" || t.tag == "udp" {
-			t.tag = ""
+			t.tag, t.udp = "", t.tag == "udp"
 		}
 		return t
 	}

@@ -1,22 +1,29 @@
 package dns
 
 import (
-	"cmp"
 	"context"
 	"net/netip"
+	"slices"
 
 	"github.com/miekg/dns"
 
 	"praetor/catalog"
+	"praetor/internal/address"
 )
 
 // service answers for a service: with its addresses, its addresses and ports,
 // or the metadata of its nodes. A service without a healthy instance does not
 // exist, as in Consul.
-func (l *lookup) service(ctx context.Context, dc, name, tag string) ([]record, error) {
+func (l *lookup) service(ctx context.Context, dc string, t target) ([]record, error) {
+	name, tag := t.name, t.tag
 	all, err := l.h.src.Service(ctx, dc, name)
 	if err != nil {
 		return nil, err
+	}
+	// Unhealthy instances count here: when the last one for UDP fails, its
+	// clients must not get the ports for TCP.
+	if t.udp && slices.ContainsFunc(all, func(in catalog.Instance) bool { return hasTag(&in, "udp") }) {
+		tag = "udp"
 	}
 	live := l.healthyInstances(all, tag)
 	if len(live) == 0 {
@@ -53,17 +60,17 @@ func (l *lookup) addresses(ctx context.Context, live []*catalog.Instance, ttl ui
 	seen := make(map[netip.Addr]bool)
 	alias := ""
 	for in := range l.shuffled(live) {
-		addr := l.addressOf(in)
-		ip, err := netip.ParseAddr(addr)
-		if err != nil {
-			alias = addr
-			continue
+		at := l.addressesOf(in)
+		if !at.HasIP() {
+			alias = at.Main.Address
 		}
-		if seen[ip] {
-			continue
+		for _, ip := range at.IPs {
+			if ip.IsValid() && !seen[ip.Addr()] && len(found) < most {
+				seen[ip.Addr()] = true
+				found = append(found, l.ip(ip.Addr(), ttl)...)
+			}
 		}
-		seen[ip] = true
-		if found = append(found, l.ip(ip, ttl)...); len(found) >= most {
+		if len(found) >= most {
 			break
 		}
 	}
@@ -73,59 +80,26 @@ func (l *lookup) addresses(ctx context.Context, live []*catalog.Instance, ttl ui
 	return found
 }
 
-// addressOf returns the address of the instance: its own, or that of its node.
-// If its own address is the name in the question, it would be an alias of
-// itself, so the node's address counts.
-func (l *lookup) addressOf(in *catalog.Instance) string {
-	own, tagged := in.Service.Address, in.Service.TaggedAddresses
-	if l.outside {
-		own = cmp.Or(tagged[tagWAN].Address, own)
+// addressesOf returns the addresses of the instance. If its own address is the
+// name in the question, it would be an alias of itself, so the node's count.
+func (l *lookup) addressesOf(in *catalog.Instance) address.Set {
+	s := in.Service
+	at := address.OfService(s.Address, s.Port, s.TaggedAddresses, l.outside)
+	if own := at.Main.Address; own != "" && !at.HasIP() && dns.CanonicalName(own) == dns.CanonicalName(l.owner) {
+		at.Main.Address = ""
 	}
-	if own == "" || dns.CanonicalName(own) == dns.CanonicalName(l.owner) {
-		return l.nodeAddress(in.Node)
-	}
-	return cmp.Or(tagged[l.familyTag()].Address, own)
+	return at.OnNode(l.nodeAddresses(in.Node))
 }
 
-// portOf returns the port of the instance. One that is reached at another address
-// from outside may have another port there.
-func (l *lookup) portOf(in *catalog.Instance) uint16 {
-	port := in.Service.Port
-	if l.outside {
-		port = cmp.Or(in.Service.TaggedAddresses[tagWAN].Port, port)
-	}
-	return uint16(port)
+func (l *lookup) nodeAddresses(n *catalog.Node) address.Set {
+	return address.OfNode(n.Address, n.TaggedAddresses, l.outside)
 }
-
-func (l *lookup) nodeAddress(n *catalog.Node) string {
-	addr := n.Address
-	if l.outside {
-		addr = cmp.Or(n.TaggedAddresses[tagWAN], addr)
-	}
-	return cmp.Or(n.TaggedAddresses[l.familyTag()], addr)
-}
-
-// tagWAN is the tag of the address that other datacenters use.
-const tagWAN = "wan"
-
-// familyTag returns the tag under which a node or an instance may have another
-// address, of the family that the question asks for.
-func (l *lookup) familyTag() string {
-	if l.outside {
-		return familyWAN[l.qtype]
-	}
-	return familyLAN[l.qtype]
-}
-
-var (
-	familyLAN = map[uint16]string{dns.TypeA: "lan_ipv4", dns.TypeAAAA: "lan_ipv6"}
-	familyWAN = map[uint16]string{dns.TypeA: "wan_ipv4", dns.TypeAAAA: "wan_ipv6"}
-)
 
 // A place is where an instance listens.
 type place struct {
 	target string
 	port   uint16
+	ips    [2]netip.Addr // of the target; both are invalid for a host name
 }
 
 // srvRecords returns an SRV record (RFC 2782) for each place where an instance
@@ -135,60 +109,67 @@ func (l *lookup) srvRecords(ctx context.Context, dc string, live []*catalog.Inst
 	places := make(map[place]bool)
 	targets := make(map[string]bool)
 	for in := range l.shuffled(live) {
-		srv, ip := l.srv(dc, in, ttl)
-		if srv == nil || places[place{srv.Target, srv.Port}] {
-			continue
-		}
-		places[place{srv.Target, srv.Port}] = true
-		rec := record{answer: []dns.RR{srv}}
-		if !targets[srv.Target] {
-			targets[srv.Target] = true
-			rec.addrs = l.targetAddrs(ctx, srv.Target, ip, ttl)
-			rec.meta = l.metaOf(srv.Target, in.Node, ttl)
-		}
-		if found = append(found, rec); len(found) >= l.room() {
-			break
+		for _, p := range l.placesOf(dc, in) {
+			if p.target == "" || places[p] {
+				continue
+			}
+			places[p] = true
+			srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, ttl), Priority: 1, Weight: weight(in), Port: p.port, Target: p.target}
+			rec := record{answer: []dns.RR{srv}}
+			if !targets[p.target] {
+				targets[p.target] = true
+				rec.addrs = l.targetAddrs(ctx, p, ttl)
+				rec.meta = l.metaOf(p.target, in.Node, ttl)
+			}
+			if found = append(found, rec); len(found) >= l.room() {
+				return found
+			}
 		}
 	}
 	return found
 }
 
-// srv returns the SRV record of an instance, or nil if DNS cannot express its
-// address. The target is the name of the node, or the name of the address if
-// the instance has its own. ip is the address, or the zero Addr if the instance
-// has a host name.
-func (l *lookup) srv(dc string, in *catalog.Instance, ttl uint32) (rr *dns.SRV, ip netip.Addr) {
-	rr = &dns.SRV{
-		Hdr:      header(l.owner, dns.TypeSRV, ttl),
-		Priority: 1,
-		Weight:   weight(in),
-		Port:     l.portOf(in),
-	}
-	addr := l.addressOf(in)
-	ip, err := netip.ParseAddr(addr)
-	switch {
-	case err != nil:
-		target, ok := nameOf(addr)
-		if !ok {
-			return nil, ip
+// placesOf returns the places of an instance; an unused one has no target. The
+// targets resolve to exactly the instance's addresses. So the node's name is the
+// target only if the node has the same addresses. Otherwise each address is a
+// place of its own, because a name below "addr" stands for one address.
+func (l *lookup) placesOf(dc string, in *catalog.Instance) (places [2]place) {
+	at := l.addressesOf(in)
+	if !at.HasIP() {
+		if target, ok := nameOf(at.Main.Address); ok {
+			places[0] = place{target: target, port: uint16(at.Main.Port)}
 		}
-		rr.Target = target
-	case addr == l.nodeAddress(in.Node):
-		rr.Target = nodeFQDN(in.Node.Node, dc, l.zone, ip)
-	default:
-		rr.Target = addrFQDN(ip, dc, l.zone)
+		return places
 	}
-	return rr, ip
+	v4, v6 := at.IPs[0], at.IPs[1]
+	onePort := !v4.IsValid() || !v6.IsValid() || v4.Port() == v6.Port()
+	if ips := ipsOf(at); onePort && ips == ipsOf(l.nodeAddresses(in.Node)) {
+		if target, ok := hostFQDN(in.Node.Node, "node", dc, l.zone); ok {
+			return [2]place{{target, max(v4.Port(), v6.Port()), ips}}
+		}
+	}
+	for i, ip := range at.IPs {
+		if ip.IsValid() {
+			places[i] = place{addrFQDN(ip.Addr(), dc, l.zone), ip.Port(), [2]netip.Addr{ip.Addr()}}
+		}
+	}
+	return places
 }
 
-// targetAddrs returns the addresses of an SRV record's target. For a host name
-// this costs a question, so the caller asks only once for each target.
-func (l *lookup) targetAddrs(ctx context.Context, target string, ip netip.Addr, ttl uint32) []dns.RR {
-	if ip.IsValid() {
-		return ipRRs(target, ip, ttl)
+func ipsOf(at address.Set) [2]netip.Addr { return [2]netip.Addr{at.IPs[0].Addr(), at.IPs[1].Addr()} }
+
+// targetAddrs returns the addresses of a place's target. For a host name this
+// costs a question, so the caller asks only once for each target.
+func (l *lookup) targetAddrs(ctx context.Context, p place, ttl uint32) (addrs []dns.RR) {
+	for _, ip := range p.ips {
+		if ip.IsValid() {
+			addrs = append(addrs, ipRRs(p.target, ip, ttl)...)
+		}
 	}
-	var addrs []dns.RR
-	for _, f := range l.follow(ctx, target) {
+	if addrs != nil {
+		return addrs
+	}
+	for _, f := range l.follow(ctx, p.target) {
 		addrs = append(addrs, f.answer...)
 	}
 	return addrs

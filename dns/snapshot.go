@@ -52,8 +52,7 @@ func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holde
 		return Holders{}, err
 	}
 	state := s.State()
-	nodes, _ := state.NodesByAddress(ip, nil)
-	return Holders{nodes, state.ServicesByAddress(ip)}, nil
+	return Holders{state.NodesByLANAddress(ip), state.ServicesByAddress(ip)}, nil
 }
 
 // Query executes the prepared query with that name, or a template that matches it.

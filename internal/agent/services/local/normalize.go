@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -70,7 +71,8 @@ func Family(ip netip.Addr) string {
 
 // withFamilies returns the tagged addresses of a service. If its address is an
 // IP address, it is there under the names that programs look for, such as
-// lan_ipv4, unless the definition has others.
+// lan_ipv4, unless the definition has others. wan_ipv4 or wan_ipv6 repeats the
+// address tagged "wan", if there is one.
 func withFamilies(s *catalog.Service) map[string]catalog.ServiceAddress {
 	ip, err := netip.ParseAddr(s.Address)
 	if err != nil || len(s.TaggedAddresses)+2 > catalog.MaxMeta {
@@ -78,6 +80,13 @@ func withFamilies(s *catalog.Service) map[string]catalog.ServiceAddress {
 	}
 	own := catalog.ServiceAddress{Address: s.Address, Port: s.Port}
 	all := map[string]catalog.ServiceAddress{"lan_" + Family(ip): own, "wan_" + Family(ip): own}
+	if wan, ok := s.TaggedAddresses["wan"]; ok {
+		delete(all, "wan_"+Family(ip))
+		wan = catalog.ServiceAddress{Address: cmp.Or(wan.Address, s.Address), Port: cmp.Or(wan.Port, s.Port)}
+		if ip, err := netip.ParseAddr(wan.Address); err == nil {
+			all["wan_"+Family(ip)] = wan
+		}
+	}
 	maps.Copy(all, s.TaggedAddresses)
 	return all
 }

@@ -1,0 +1,122 @@
+// Package address selects the addresses at which a client reaches a node or a
+// service instance. DNS and the HTTP API both use it, so that they agree.
+//
+// The selection has two steps:
+//
+//  1. The main address is the registered one. For a client that uses WAN
+//     addresses, the tag "wan" replaces it.
+//  2. The tags lan_ipv4 and lan_ipv6, or wan_ipv4 and wan_ipv6, replace the main
+//     address in its own family, and add an address in the other.
+//
+// A tag without a port keeps the port of the step before. As in Consul, the tag
+// "lan" is only informational.
+package address
+
+import (
+	"cmp"
+	"net/netip"
+
+	"praetor/catalog"
+)
+
+// A Set is where a node or an instance is reached. A node's ports are 0.
+type Set struct {
+	// Main is for an answer with room for one address. It may be a host name,
+	// or "" for a service that uses its node's address.
+	Main catalog.ServiceAddress
+	// IPs are the IPv4 and the IPv6 address. Either may be invalid.
+	IPs [2]netip.AddrPort
+}
+
+// HasIP reports whether the set has an IP address.
+func (s Set) HasIP() bool { return s.IPs[0].IsValid() || s.IPs[1].IsValid() }
+
+// The tags for each index of Set.IPs.
+var (
+	lanTags = [2]string{"lan_ipv4", "lan_ipv6"}
+	wanTags = [2]string{"wan_ipv4", "wan_ipv6"}
+)
+
+// OfNode returns the addresses of a node with this registered address and these
+// tagged ones. wan says whether the client uses WAN addresses.
+func OfNode(registered string, tagged map[string]string, wan bool) Set {
+	return choose(catalog.ServiceAddress{Address: registered}, wan, func(tag string) catalog.ServiceAddress {
+		return catalog.ServiceAddress{Address: tagged[tag]}
+	})
+}
+
+// OfService is OfNode for a service, without regard to its node.
+func OfService(registered string, port int, tagged map[string]catalog.ServiceAddress, wan bool) Set {
+	return choose(catalog.ServiceAddress{Address: registered, Port: port}, wan, func(tag string) catalog.ServiceAddress {
+		// Agents copy the registered address into the family tags, some even if
+		// the service has a "wan" address. Such a copy must not override it.
+		if a := tagged[tag]; tag == "wan" || a.Address != registered {
+			return a
+		}
+		return catalog.ServiceAddress{}
+	})
+}
+
+// OnNode returns the addresses of a service on a node. A service without a main
+// address uses the node's in each family for which it has no tag.
+func (s Set) OnNode(node Set) Set {
+	if s.Main.Address != "" {
+		return s
+	}
+	s.Main.Address = node.Main.Address
+	for i, ip := range node.IPs {
+		if ip.IsValid() && !s.IPs[i].IsValid() {
+			s.IPs[i] = netip.AddrPortFrom(ip.Addr(), uint16(s.Main.Port))
+		}
+	}
+	return s
+}
+
+// choose is the selection that the package comment describes.
+func choose(registered catalog.ServiceAddress, wan bool, tagged func(string) catalog.ServiceAddress) Set {
+	base := registered
+	if wan {
+		a := tagged("wan")
+		base = catalog.ServiceAddress{Address: cmp.Or(a.Address, base.Address), Port: cmp.Or(a.Port, base.Port)}
+	}
+	s := Set{Main: base}
+	ip, main := parse(base.Address)
+	if ip.IsValid() {
+		s.IPs[main] = netip.AddrPortFrom(ip, uint16(base.Port))
+	}
+	for family := range s.IPs {
+		var a catalog.ServiceAddress
+		if wan {
+			a = tagged(wanTags[family])
+		}
+		// Without a separate WAN address, the LAN is reachable from everywhere.
+		if a.Address == "" && base.Address == registered.Address {
+			a = tagged(lanTags[family])
+		}
+		ip, is := parse(a.Address)
+		if is != family {
+			continue
+		}
+		a.Port = cmp.Or(a.Port, base.Port)
+		s.IPs[family] = netip.AddrPortFrom(ip, uint16(a.Port))
+		if family == main || wan && s.Main.Address == "" && tagged(wanTags[family]).Address != "" {
+			s.Main = a
+		}
+	}
+	return s
+}
+
+// parse returns an IP address and its index in Set.IPs, or -1 for other text.
+func parse(text string) (ip netip.Addr, family int) {
+	if text == "" { // the usual case; an error would allocate
+		return ip, -1
+	}
+	ip, err := netip.ParseAddr(text)
+	switch ip = ip.Unmap(); {
+	case err != nil:
+		return ip, -1
+	case ip.Is4():
+		return ip, 0
+	}
+	return ip, 1
+}
