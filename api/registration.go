@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 
 	"praetor/catalog"
@@ -214,31 +215,80 @@ type Thresholds struct {
 	FailuresBeforeCritical int `json:",omitempty"`
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON accepts every spelling that Consul accepts. It also reads the
+// services of configuration files, one field at a time, so it keeps the fields
+// that b does not have.
 func (d *ServiceDefinition) UnmarshalJSON(b []byte) error {
-	var check *CheckDefinition
+	var first []CheckDefinition
 	err := decodeFields(b, d, intoMeta(&d.Meta), fields{
-		"Check":          &check,
-		"ServiceWeights": &d.Weights, // the spelling of Java clients
+		"Check": (*checkList)(&first), "Checks": (*checkList)(&d.Checks),
+		"Port": &generated{&d.Port}, "Meta": &generated{&d.Meta}, "TaggedAddresses": &generated{&d.TaggedAddresses},
+		"Weights":        &generated{&d.Weights},
+		"ServiceWeights": &generated{&d.Weights}, // the spelling of Java clients
 		// Clients send these back with a service that they have read.
 		"Service": nil, "Datacenter": nil, "ContentHash": nil, "CreateIndex": nil, "ModifyIndex": nil,
+		"ProxyDestination": nil, "Native": nil, // from the first versions of the service mesh
 	})
 	// Some clients send an empty check with a service that has none.
-	if check != nil && !reflect.ValueOf(*check).IsZero() {
-		d.Checks = append([]CheckDefinition{*check}, d.Checks...)
-	}
+	d.Checks = slices.DeleteFunc(append(first, d.Checks...), func(c CheckDefinition) bool { return reflect.ValueOf(c).IsZero() })
 	return err
 }
 
-// UnmarshalJSON accepts every spelling that Consul accepts.
+// UnmarshalJSON is like that of ServiceDefinition.
 func (d *CheckDefinition) UnmarshalJSON(b []byte) error {
 	return decodeFields(b, d, fields{
 		"CheckID": &d.ID, "ScriptArgs": &d.Args,
-		"OSService": absent,
+		"Header": &generated{&d.Header}, "OutputMaxSize": &generated{&d.OutputMaxSize},
+		"SuccessBeforePassing":   &generated{&d.SuccessBeforePassing},
+		"FailuresBeforeWarning":  &generated{&d.FailuresBeforeWarning},
+		"FailuresBeforeCritical": &generated{&d.FailuresBeforeCritical},
+		"OSService":              absent,
 		// Clients send these back with a check that they have read.
 		"Node": nil, "Output": nil, "ServiceName": nil, "ServiceTags": nil, "Type": nil, "ExposedPort": nil,
-		"Definition": nil, "CreateIndex": nil, "ModifyIndex": nil,
+		"Definition": nil, "CreateIndex": nil, "ModifyIndex": nil, "ProxyHTTP": nil,
 	})
+}
+
+// checkList is a list of checks, or a single one.
+type checkList []CheckDefinition
+
+func (l *checkList) UnmarshalJSON(b []byte) error {
+	if b[0] != '[' {
+		b = slices.Concat([]byte("["), b, []byte("]"))
+	}
+	*l = nil
+	return json.Unmarshal(b, (*[]CheckDefinition)(l))
+}
+
+// generated reads a value into target, also in the forms that templates and
+// converters from HCL write: 80.0 for 80, and a list of one object for the object.
+type generated struct{ target any }
+
+func (g *generated) UnmarshalJSON(b []byte) error {
+	var v any
+	if err := json.Unmarshal(b, &v); err != nil {
+		return err
+	}
+	b, err := json.Marshal(unwrapped(v))
+	if err != nil {
+		return err
+	}
+	return decodeValue(b, g.target)
+}
+
+// unwrapped replaces each list of one object by that object.
+func unwrapped(v any) any {
+	switch v := v.(type) {
+	case []any:
+		if len(v) == 1 && reflect.ValueOf(v[0]).Kind() == reflect.Map {
+			return unwrapped(v[0])
+		}
+	case map[string]any:
+		for key := range v {
+			v[key] = unwrapped(v[key])
+		}
+	}
+	return v
 }
 
 // Spec returns the service for the catalog. If the definition has no weights,
@@ -268,7 +318,7 @@ func (d *ServiceDefinition) check() error {
 }
 
 func (d *CheckDefinition) check() error {
-	if d.Name == "" {
+	if d.Name == "" && d.ID == "" {
 		return Invalidf("Missing check name: the field Name is missing or empty")
 	}
 	return cmp.Or(checkStatus(&d.Status), checkLines("Notes", d.Notes))

@@ -9,7 +9,7 @@ import (
 
 	"praetor/api"
 	"praetor/api/archive"
-	"praetor/internal/agent/config"
+	"praetor/internal/hcl"
 )
 
 // Scripts and the consul command read these from a server that is alone.
@@ -66,7 +66,11 @@ func TestAProductionConfigurationOfConsulStartsUnchanged(t *testing.T) {
 	cli(t, "tls", "ca", "create")
 	cli(t, "tls", "cert", "create", "-server")
 	for _, name := range []string{"all", "server", "client"} {
-		tree, err := config.ReadTree(filepath.Join(from, name+".hcl"))
+		text, err := os.ReadFile(filepath.Join(from, name+".hcl"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		tree, err := hcl.Parse(text)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,22 +1,17 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 
 	"praetor/api"
 	"praetor/catalog"
 	"praetor/internal/agent/config"
-	"praetor/internal/hcl"
-	"praetor/internal/spelling"
 )
 
 var servicesRegisterCommand = command{
@@ -124,82 +119,21 @@ func definitions(c *invocation, d api.ServiceDefinition, needed, value string) (
 	}
 	var all []api.ServiceDefinition
 	for _, name := range c.args {
-		tree, err := config.ReadTree(name)
-		if err != nil {
+		services, checks, warnings, err := config.ReadServices(name)
+		for _, w := range warnings {
+			fmt.Fprintln(c.stderr, "Warning: "+w)
+		}
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		services, checks, err := servicesIn(tree)
-		if err == nil && checks && needed == "name" { // a service without its check would always pass
-			err = errors.New("it has a check beside the service, which would not be registered: put it into the service")
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
+		case len(services) == 0:
+			return nil, fmt.Errorf(`%s: it has no service: expected {"service": {...}} or {"services": [...]}`, name)
+		case checks && needed == "name": // a service without its check would always pass
+			return nil, fmt.Errorf("%s: it has a check beside the service, which would not be registered: put it into the service", name)
 		}
 		all = append(all, services...)
 	}
 	return all, nil
-}
-
-// gather puts repeated blocks of a key such as "check", and all of its plural, into
-// one list under the plural. It returns them.
-func gather(v *hcl.Value, key string) []*hcl.Value {
-	list := &hcl.Value{Kind: hcl.List}
-	for _, name := range []string{key, key + "s"} {
-		v.Members = slices.DeleteFunc(v.Members, func(m hcl.Member) bool {
-			switch {
-			case !strings.EqualFold(m.Key, name):
-				return false
-			case m.Value.Kind == hcl.List:
-				list.Items = append(list.Items, m.Value.Items...)
-			case m.Value.Kind == hcl.Object && name != key:
-				list.Items = append(list.Items, m.Value)
-			default:
-				return false // a single one, or an error for the decoder
-			}
-			return true
-		})
-	}
-	if len(list.Items) > 0 {
-		v.Members = append(v.Members, hcl.Member{Key: key + "s", Value: list})
-	}
-	return list.Items
-}
-
-// servicesIn returns the services in a definition file, and whether the file
-// has checks outside of services. It ignores other settings of an agent.
-func servicesIn(tree *hcl.Value) (services []api.ServiceDefinition, checks bool, err error) {
-	for _, s := range gather(tree, "service") {
-		gather(s, "check")
-	}
-	for _, m := range tree.Members { // a single service is among them
-		gather(m.Value, "check")
-	}
-	b, err := json.Marshal(tree)
-	if err != nil {
-		return nil, false, err
-	}
-	var file struct {
-		Service       *api.ServiceDefinition
-		Services      []api.ServiceDefinition
-		Check, Checks json.RawMessage
-	}
-	var all map[string]json.RawMessage
-	if err := cmp.Or(json.Unmarshal(b, &file), json.Unmarshal(b, &all)); err != nil {
-		return nil, false, err
-	}
-	for name := range all {
-		meant := spelling.Within(2, strings.ToLower(name), []string{"service", "services"}, nil)
-		if meant != "" && !strings.EqualFold(name, "service") && !strings.EqualFold(name, "services") {
-			return nil, false, fmt.Errorf("unknown key %q, did you mean %q?", name, meant)
-		}
-	}
-	if file.Service != nil {
-		services = append(services, *file.Service)
-	}
-	if services = append(services, file.Services...); len(services) == 0 {
-		err = errors.New(`it has no service: expected {"service": {...}} or {"services": [...]}`)
-	}
-	return services, file.Check != nil || file.Checks != nil, err
 }
 
 // repeated is an option that can be given several times.

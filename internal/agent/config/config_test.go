@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"praetor/internal/agent/services/local"
 	"praetor/internal/script"
 )
 
@@ -71,6 +72,7 @@ func (m *machine) env() Environment {
 //	                  default route leads through the second
 //	load              the input is the arguments; what differs from the default comes out
 //	reload            the same, as the files of an agent that runs what was loaded last
+//	unusable          like load; the definitions that the agent cannot use come out
 //	usage             the help text
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
@@ -99,6 +101,12 @@ func TestScripts(t *testing.T) {
 				}
 				merged, more := Reload(running, next)
 				return lines(append(warnings, more...), "warning: ") + changes(running, merged)
+			case "unusable":
+				next, _, err := Load(strings.Fields(c.Input), m.env())
+				if err != nil {
+					return "error: " + err.Error()
+				}
+				return fmt.Sprint(errors.Join(local.New(0, local.Config{}).Replace(0, next.Definitions.Services, next.Definitions.Checks)...))
 			case "usage":
 				var b strings.Builder
 				Usage(&b)

@@ -22,6 +22,7 @@ type decoder struct {
 	source
 	path     []string
 	secret   bool // the path leads through a secret setting
+	forAPI   bool // definitions are read to be sent to an agent
 	errs     []error
 	warnings []string
 }
@@ -47,9 +48,6 @@ type table map[string]setting
 func (d *decoder) fail(at int, format string, args ...any) {
 	d.report(at, redact.Strict(fmt.Sprintf(format, args...)))
 }
-
-// invalid rejects a definition. Its ID stays readable, even if it is a UUID.
-func (d *decoder) invalid(at int, err error) { d.report(at, redact.Text(err.Error())) }
 
 func (d *decoder) report(at int, problem string) {
 	if len(d.errs) < maxErrors {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
 	"praetor/internal/hcl"
 	"praetor/kv"
 )
@@ -124,8 +123,8 @@ func (c *draft) keys() table {
 // definitionKeys has what may be in a file many times. Each service and check is
 // read on its own, so the keys inside of them are here for [Keys] only.
 func (c *draft) definitionKeys() table {
-	check := setting{form: "object", keys: new(rawCheck).keys(), set: c.check}
-	service := setting{form: "object", keys: serviceKeys(&local.Service{}, setting{form: "object"}), set: c.service}
+	check := setting{form: "object", keys: checkKeys(new(checkRead)), set: c.check}
+	service := setting{form: "object", keys: serviceKeys(new(serviceRead)), set: c.service}
 	watch := newWatch()
 	return table{
 		"service":  oneOrMore(service),

@@ -10,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"praetor/internal/hcl"
-	"praetor/internal/textfile"
 )
 
 // maxFile limits one file, in bytes.
@@ -76,15 +75,6 @@ func excerpt(line string, i int) string {
 	}
 	left = strings.TrimLeft(strings.ReplaceAll(left, "\t", " "), " ")
 	return "    " + left + right + "\n    " + strings.Repeat(" ", utf8.RuneCountInString(left)) + "^"
-}
-
-// ReadTree reads a file as the agent does, but without the meaning of its keys.
-func ReadTree(name string) (*hcl.Value, error) {
-	text, err := textfile.Read(name)
-	if err != nil {
-		return nil, err
-	}
-	return source{name, text}.parse(extension(name) == ".hcl")
 }
 
 func extension(name string) string { return strings.ToLower(filepath.Ext(name)) }

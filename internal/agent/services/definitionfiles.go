@@ -25,12 +25,12 @@ const (
 	maintenanceFiles = "maintenance"
 )
 
-// define replaces the definitions that came from files. It logs and leaves out
-// those that are invalid, and uses the others.
+// define replaces the definitions that came from files. It logs those that
+// cannot be used, and uses the others.
 func (r *Registry) define(now time.Duration, services []local.Service, checks []local.Check) {
 	before := r.services()
 	for _, err := range r.state.Replace(now, services, checks) {
-		r.log.Error("agent: a definition from the configuration files is left out", "error", err)
+		r.log.Error("agent: a definition from the configuration files cannot be used", "error", err)
 	}
 	stays := map[string]bool{}
 	for _, s := range r.services() {
@@ -183,22 +183,18 @@ type keptFile struct {
 
 // filesOf returns the files that keep a service. Each check has its own file,
 // because it may be changed and removed alone. The checks are written before
-// the service, which would seem healthy without them. The warnings say what
-// will not work as expected.
-func filesOf(d local.Service) (files []keptFile, warnings []string, err error) {
-	if d, warnings, err = d.Normalized(); err != nil {
-		return nil, nil, err
-	}
+// the service, which would seem healthy without them.
+func filesOf(d local.Service) (files []keptFile, err error) {
 	for _, c := range d.Checks {
 		b, err := local.EncodeCheck(c)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		files = append(files, keptFile{checkFiles, c.ID, b})
 	}
 	d.Checks = nil
 	b, err := local.EncodeService(d)
-	return append(files, keptFile{serviceFiles, d.Spec.ID, b}), warnings, err
+	return append(files, keptFile{serviceFiles, d.Spec.ID, b}), err
 }
 
 func fileName(id string) string {

@@ -10,6 +10,7 @@ import (
 	"praetor/api"
 	"praetor/catalog"
 	"praetor/internal/agent/loop"
+	"praetor/internal/agent/services/definition"
 	"praetor/internal/agent/services/local"
 )
 
@@ -58,9 +59,9 @@ func apiErr(err error) error {
 
 // RegisterService implements api.Registry.
 func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinition, replaceChecks bool) error {
-	d, err := serviceFrom(def)
+	d, warnings, err := definition.Service(def, local.FromAPI)
 	if err != nil {
-		return err
+		return api.Invalidf("%v", err)
 	}
 	if err := r.mayRun(d.Checks...); err != nil {
 		return err
@@ -69,7 +70,7 @@ func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinitio
 	for i := range d.Checks {
 		d.Checks[i].Token = d.Token
 	}
-	files, warnings, err := filesOf(d)
+	files, err := filesOf(d)
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
@@ -112,9 +113,9 @@ func (r *Registry) DeregisterService(ctx context.Context, id string) error {
 
 // RegisterCheck implements api.Registry.
 func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) error {
-	d, err := checkFrom(def)
+	d, _, err := definition.Check(def, local.FromAPI)
 	if err != nil {
-		return err
+		return api.Invalidf("%v", err)
 	}
 	if err := r.mayRun(d); err != nil {
 		return err
@@ -130,7 +131,7 @@ func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) e
 	if err := r.ask(ctx, func(now time.Duration) error { return r.state.AddCheck(now, d) }); err != nil {
 		return apiErr(err)
 	}
-	return r.keep(keptFile{checkFiles, cmp.Or(d.ID, d.Name), b})
+	return r.keep(keptFile{checkFiles, d.ID, b})
 }
 
 // mayRun refuses script checks over HTTP unless the configuration allows them.

@@ -47,6 +47,7 @@ const (
 	KindAlias       Kind = "alias"       // take the worst status of another service's checks
 	KindNodeAlias   Kind = "node-alias"  // the same for a service of any node, read from the catalog; its Type is alias
 	KindMaintenance Kind = "maintenance" // critical for as long as it exists
+	KindUnusable    Kind = "unusable"    // critical; the placeholder for a definition that cannot be used
 )
 
 // Active reports whether package probe runs checks of this kind at an interval.
@@ -88,6 +89,7 @@ type Probe struct {
 	//	tcp, udp, h2ping  host:port
 	//	grpc              host:port or host:port/service
 	//	both aliases      a service's ID, or "" for the checks of the node
+	//	unusable          the reason
 	Target   string
 	Node     string        `json:",omitempty"` // KindNodeAlias
 	Request  Request       // KindHTTP

@@ -255,7 +255,7 @@ func (p *Probe) validate() error {
 		if !hostPort(addr) {
 			return fmt.Errorf("%s %q is not host:port", p.Kind, p.Target)
 		}
-	case KindTTL, KindAlias, KindNodeAlias, KindMaintenance:
+	case KindTTL, KindAlias, KindNodeAlias, KindMaintenance, KindUnusable:
 	default:
 		return fmt.Errorf("kind %q is unknown", p.Kind)
 	}

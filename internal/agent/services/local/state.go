@@ -314,7 +314,7 @@ func (s *State) RemoveCheck(now time.Duration, id string) error {
 // putCheck adds or changes a check whose definition is valid.
 func (s *State) putCheck(now time.Duration, def Check) {
 	c := s.checks[def.ID]
-	known := c != nil && !c.gone
+	known := c != nil && !c.gone && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable) // a repaired check starts anew
 	if !known {
 		old := c
 		c = &check{status: catalog.Critical, critical: never, timers: timers{never, never, never}}
@@ -339,6 +339,9 @@ func (s *State) putCheck(now time.Duration, def Check) {
 	s.setInitial(c, def.Probe.Kind == KindTTL && c.status != catalog.Critical && (!known || c.initial))
 	if !known || !reflect.DeepEqual(c.def, def) {
 		s.redefine(now, c, def, known)
+	}
+	if def.Probe.Kind == KindUnusable {
+		s.settle(now, c, catalog.Critical, def.Probe.Target)
 	}
 	s.indexCheck(c)
 }
@@ -391,12 +394,19 @@ func (s *State) stopRuns(c *check) {
 // Replace replaces all definitions that came from files. Definitions from the
 // API stay, unless a file defines the same ID: the file then wins. Checks that
 // exist before and after keep their status. Replace leaves out the definitions
-// that are invalid, and returns an error for each.
+// that are invalid, and returns an error for each. It also returns one for each
+// placeholder (see [Service.Unusable]), which never replaces a working definition.
 func (s *State) Replace(now time.Duration, services []Service, checks []Check) []error {
 	inFiles := map[string]bool{}
 	var errs []error
 	for _, def := range services {
 		def.Source = FromFile
+		if len(def.Checks) == 1 && def.Checks[0].Probe.Kind == KindUnusable {
+			kept := s.keepService(def.Spec.ID, inFiles)
+			if errs = append(errs, unusableError(def.Checks[0], kept)); kept || def.Spec.ID == "" {
+				continue
+			}
+		}
 		if err := s.AddService(now, def, false); err != nil {
 			errs = append(errs, err)
 			continue
@@ -409,6 +419,14 @@ func (s *State) Replace(now time.Duration, services []Service, checks []Check) [
 	}
 	for _, def := range checks {
 		def.Source = FromFile
+		if def.Probe.Kind == KindUnusable {
+			old := s.liveCheck(def.ID)
+			kept := old != nil && old.def.Probe.Kind != KindUnusable && old.def.ServiceID == def.ServiceID
+			if errs = append(errs, unusableError(def, kept)); kept {
+				inFiles["check "+def.ID] = true
+				continue
+			}
+		}
 		if err := s.AddCheck(now, def); err != nil {
 			errs = append(errs, err)
 			continue

@@ -1,4 +1,4 @@
-package services
+package definition
 
 import (
 	"encoding/json"
@@ -17,7 +17,7 @@ func TestTheFieldsOfADefinitionDetermineTheKindOfItsCheck(t *testing.T) {
 	for body, want := range map[string]local.Probe{
 		`"TTL": "10s"`:                        {Kind: local.KindTTL, TTL: each},
 		`"Args": ["true"], "Interval": "10s"`: {Kind: local.KindScript, Args: []string{"true"}, Interval: each},
-		`"Script": "true", "Interval": "10s"`: {Kind: local.KindScript, Args: []string{"sh", "-c", "true"}, Interval: each},
+		`"Script": "true", "Interval": "10s"`: {Kind: local.KindScript, Args: []string{"/bin/sh", "-c", "true"}, Interval: each},
 		`"DockerContainerID": "c", "Args": ["true"], "Interval": "10s"`: {
 			Kind: local.KindDocker, Target: "c", Args: []string{"true"}, Interval: each},
 		`"DockerContainerID": "c", "Shell": "/bin/bash", "Script": "true", "Interval": "10s"`: {

@@ -1,0 +1,169 @@
+package config
+
+import (
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+
+	"praetor/api"
+	"praetor/internal/hcl"
+	"praetor/internal/redact"
+	"praetor/internal/spelling"
+	"praetor/internal/textfile"
+)
+
+// Package api reads the fields of services and checks, in files as in requests.
+// This file hands them over one at a time, so that an error has a position.
+
+// serviceRead is a service as a file has it.
+type serviceRead struct {
+	def    api.ServiceDefinition
+	token  string
+	checks []checkRead // parallel to def.Checks
+	more   []checkRead // those of "checks", which follow those of "check"
+}
+
+// checkRead is a check as a file has it.
+type checkRead struct {
+	def   api.CheckDefinition
+	token string
+	err   error // why it cannot be used
+}
+
+// describeAs adds keys. Package api reads those without a setter; the manual, the
+// spelling suggestions and the masking of secrets need to know them.
+func (t table) describeAs(s setting, keys string) table {
+	for key := range strings.FieldsSeq(keys) {
+		t[key] = s
+	}
+	return t
+}
+
+func serviceKeys(r *serviceRead) table {
+	into := func(list *[]checkRead) setting {
+		return setting{form: "object", set: func(d *decoder, v *hcl.Value) {
+			if v.Kind == hcl.Object && isBlank(v) || isNull(v) {
+				d.warn(v.At, "is empty, so it checks nothing")
+			} else if c, ok := readCheck(d, v); ok {
+				*list = append(*list, c)
+			}
+		}}
+	}
+	return table{
+		"tags":                {form: "list of strings"},
+		"port":                {form: "integer"},
+		"meta":                {form: "pairs of strings"},
+		"weights":             {form: "object", keys: table{}.describeAs(setting{form: "integer"}, "passing warning")},
+		"tagged_addresses":    {form: "pairs of addresses"},
+		"enable_tag_override": {form: "boolean"},
+		"check":               oneOrMore(into(&r.checks)),
+		"checks":              each(into(&r.more)),
+		"token":               secret(text(&r.token)),
+		"socket_path":         unsupported("a service has an address and a port here"),
+		"ports":               unsupported("a service has one port here"),
+	}.describeAs(setting{form: "string"}, "id name address kind").
+		describeAs(unsupported(noTenant), "namespace partition locality").
+		describeAs(unsupported(noMesh), "connect proxy proxy_destination native")
+}
+
+func checkKeys(r *checkRead) table {
+	const noOSService = "os_service checks are not here: use args with the command that asks the system"
+	return table{
+		"header":     secret(setting{form: "pairs of lists"}),
+		"token":      secret(text(&r.token)),
+		"proxy_http": unsupported(noMesh),
+		"os_service": {vain: noOSService, set: func(_ *decoder, v *hcl.Value) {
+			if v.True || v.Kind != hcl.Bool && !isBlank(v) { // some clients send every key
+				r.err = errors.New(noOSService)
+			}
+		}},
+	}.describeAs(setting{form: "string"}, `id check_id name notes service_id status http tcp udp grpc h2ping
+			alias_service alias_node method tls_server_name docker_container_id shell`).
+		describeAs(secret(setting{form: "string"}), "script body").
+		describeAs(secret(setting{form: "list of strings"}), "args script_args").
+		describeAs(setting{form: "boolean"}, "tls_skip_verify grpc_use_tls h2ping_use_tls tcp_use_tls disable_redirects").
+		describeAs(setting{form: "duration"}, "ttl interval timeout deregister_critical_service_after").
+		describeAs(setting{form: "integer"}, "success_before_passing failures_before_warning failures_before_critical output_max_size").
+		describeAs(unsupported(noTenant), "namespace partition")
+}
+
+func readService(d *decoder, v *hcl.Value) (r serviceRead, ok bool) {
+	ok = d.definition(v, &r.def, serviceKeys(&r))
+	r.checks = append(r.checks, r.more...)
+	for _, c := range r.checks {
+		r.def.Checks = append(r.def.Checks, c.def)
+	}
+	return r, ok
+}
+
+func readCheck(d *decoder, v *hcl.Value) (r checkRead, ok bool) {
+	ok = d.definition(v, &r.def, checkKeys(&r))
+	return r, ok
+}
+
+// definition reads an object into def, and reports whether that worked. def gets
+// each field that it knows, unless the table has a setter for it.
+func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
+	for _, m := range unwrapped(v).Members {
+		key, listed := t.find(m.Key)
+		if !listed && setField(def, m.Key, &hcl.Value{}) == nil { // null changes nothing
+			key, t[m.Key] = m.Key, setting{secret: true}
+		}
+		if s, ok := t[key]; ok && (s.set == nil || d.forAPI && s.vain != "") {
+			s.set = func(d *decoder, v *hcl.Value) {
+				if n, _ := strconv.ParseFloat(v.Text, 64); s.form == "duration" && v.Kind == hcl.Number && n != 0 && n < 1e6 && !d.forAPI {
+					d.fail(v.At, "expected a duration with its unit, such as \"%ss\", found %v", v.Text, v)
+				} else if err := setField(def, key, v); err != nil {
+					d.fail(v.At, "%s", strings.TrimPrefix(err.Error(), key+": "))
+				}
+			}
+			t[key] = s
+		}
+	}
+	before := len(d.errs)
+	d.object(v, t)
+	return len(d.errs) == before
+}
+
+func setField(def json.Unmarshaler, key string, v *hcl.Value) error {
+	b, err := json.Marshal(map[string]*hcl.Value{key: v})
+	if err != nil {
+		return err
+	}
+	return def.UnmarshalJSON(b)
+}
+
+// ReadServices returns the services of a file, to be sent to an agent, and whether
+// the file has checks outside of services. It ignores the other settings.
+func ReadServices(name string) (services []api.ServiceDefinition, checks bool, warnings []string, err error) {
+	text, err := textfile.Read(name)
+	if err != nil {
+		return nil, false, nil, err
+	}
+	d := &decoder{source: source{name, text}, forAPI: true}
+	tree, err := d.parse(extension(name) == ".hcl")
+	if err != nil {
+		return nil, false, nil, err
+	}
+	read := oneOrMore(setting{form: "object", set: func(d *decoder, v *hcl.Value) {
+		r, _ := readService(d, v)
+		services = append(services, r.def)
+	}})
+	for _, m := range unwrapped(tree).Members {
+		key := folded(m.Key)
+		switch meant := spelling.Within(2, key, []string{"service", "services"}, nil); {
+		case isNull(m.Value):
+		case key == "service" || key == "services":
+			d.in(m.Key, func() { read.set(d, m.Value) })
+		case key == "check" || key == "checks":
+			checks = true
+		case meant != "":
+			d.fail(m.At, "unknown key %q, did you mean %q?", m.Key, meant)
+		}
+	}
+	for _, w := range d.warnings {
+		warnings = append(warnings, redact.Text(w))
+	}
+	return services, checks, warnings, errors.Join(d.errs...)
+}

@@ -1,0 +1,111 @@
+// Package definition gives service and check definitions their meaning.
+//
+// Every definition takes the same path, whether it comes from a configuration
+// file, from the command line or over HTTP. The UnmarshalJSON methods of
+// [api.ServiceDefinition] and [api.CheckDefinition] read its fields, and this
+// package converts the result to the normalized form that the agent runs.
+package definition
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"praetor/api"
+	"praetor/internal/agent/services/local"
+)
+
+// Service converts and normalizes a service with its checks. The warnings say
+// what was changed. An error says why the definition cannot be used.
+func Service(d api.ServiceDefinition, from local.Source) (local.Service, []string, error) {
+	s := local.Service{Spec: d.Spec(), Source: from}
+	var w warnings
+	if weights := &s.Spec.Weights; weights.Passing != 0 || weights.Warning != 0 {
+		weights.Passing = w.clamp("weights.passing", cmp.Or(weights.Passing, 1), 1, 65535)
+		weights.Warning = w.clamp("weights.warning", weights.Warning, 0, 65535)
+	}
+	for _, c := range d.Checks {
+		lc, err := checkFrom(c, from, &w)
+		if err != nil {
+			return s, w, err
+		}
+		s.Checks = append(s.Checks, lc)
+	}
+	s, more, err := s.Normalized()
+	return s, append(w, more...), err
+}
+
+// Check is like Service, for a check that is defined on its own.
+func Check(d api.CheckDefinition, from local.Source) (local.Check, []string, error) {
+	var w warnings
+	c, err := checkFrom(d, from, &w)
+	if err != nil {
+		return c, w, err
+	}
+	c, more, err := c.Normalized()
+	return c, append(w, more...), err
+}
+
+type warnings []string
+
+// clamp returns the number within the limits that is closest to n.
+func (w *warnings) clamp(field string, n, least, most int) int {
+	used := min(max(n, least), most)
+	if used != n {
+		*w = append(*w, fmt.Sprintf("%s: %d is not between %d and %d, so %d is used", field, n, least, most, used))
+	}
+	return used
+}
+
+func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Check, error) {
+	const most = 1 << 30
+	p, err := probeFrom(d)
+	return local.Check{
+		ID: d.ID, Name: d.Name, Notes: d.Notes, ServiceID: d.ServiceID, Status: strings.ToLower(d.Status),
+		Probe: p,
+		Policy: local.Policy{
+			SuccessBeforePassing:   w.clamp("success_before_passing", d.SuccessBeforePassing, 0, most),
+			FailuresBeforeWarning:  w.clamp("failures_before_warning", d.FailuresBeforeWarning, 0, most),
+			FailuresBeforeCritical: w.clamp("failures_before_critical", d.FailuresBeforeCritical, 0, most),
+			DeregisterAfter:        time.Duration(d.DeregisterCriticalServiceAfter),
+			OutputMax:              w.clamp("output_max_size", d.OutputMaxSize, 0, most),
+		},
+		Source: from,
+	}, err
+}
+
+// probeFrom determines the kind of a check. The definition must ask for exactly
+// one.
+func probeFrom(d api.CheckDefinition) (local.Probe, error) {
+	p := local.Probe{
+		Interval: time.Duration(d.Interval), Timeout: time.Duration(d.Timeout), TTL: time.Duration(d.TTL),
+	}
+	kinds := 0
+	is := func(given bool, k local.Kind, target string) {
+		if given {
+			kinds++
+			p.Kind, p.Target = k, target
+		}
+	}
+	is(d.TTL != 0, local.KindTTL, "")
+	is(d.Container != "", local.KindDocker, d.Container)
+	is(d.Container == "" && (d.Script != "" || len(d.Args) > 0), local.KindScript, "")
+	is(d.HTTP != "", local.KindHTTP, d.HTTP)
+	is(d.TCP != "", local.KindTCP, d.TCP)
+	is(d.UDP != "", local.KindUDP, d.UDP)
+	is(d.GRPC != "", local.KindGRPC, d.GRPC)
+	is(d.H2PING != "", local.KindH2Ping, d.H2PING)
+	is(d.AliasService != "" && d.AliasNode == "", local.KindAlias, d.AliasService)
+	is(d.AliasNode != "", local.KindNodeAlias, d.AliasService)
+	if kinds != 1 {
+		return p, fmt.Errorf("a check needs exactly one of TTL, Args, HTTP, TCP, UDP, GRPC, H2PING and AliasService; this one has %d", kinds)
+	}
+	p.Args, p.Node = append(p.Args, d.Args...), d.AliasNode
+	if d.Script != "" {
+		p.Args = []string{cmp.Or(d.Shell, "/bin/sh"), "-c", d.Script}
+	}
+	p.Request = local.Request{Method: d.Method, Header: d.Header, Body: d.Body, NoRedirect: d.NoRedirect}
+	p.TLS = local.TLS{Use: d.GRPC != "" && d.GRPCUseTLS || d.TCP != "" && d.TCPUseTLS || d.H2PING != "" && (d.H2PingUseTLS == nil || *d.H2PingUseTLS), SkipVerify: d.TLSSkipVerify, ServerName: d.TLSServerName}
+	return p, nil
+}

@@ -1,0 +1,71 @@
+package local
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"strings"
+
+	"praetor/catalog"
+)
+
+// Unusable returns the placeholder for a service whose definition cannot be
+// used: a service with the same ID and one critical check, whose output is the
+// reason. Leaving the service out would hide the problem from the catalog, and
+// lose its maintenance mode and its checks from the API. If the service has no
+// valid ID, the placeholder's is "", and it is not registered.
+func (d Service) Unusable(reason string) Service {
+	id := cmp.Or(d.Spec.ID, d.Spec.Service)
+	d.Checks = []Check{Check{ID: "service:" + id + ":unusable", Source: d.Source}.Unusable(reason)}
+	for _, d.Spec = range []catalog.Service{d.Spec, {ID: id, Service: d.Spec.Service}, {Service: id}} {
+		if valid, _, err := d.Normalized(); err == nil {
+			return valid
+		}
+	}
+	d.Spec = catalog.Service{}
+	return d
+}
+
+// Unusable returns the placeholder for a check whose definition cannot be used.
+// It is critical, and the reason is its output.
+func (c Check) Unusable(reason string) Check {
+	p := Check{
+		ID: c.ID, Name: c.Name, ServiceID: c.ServiceID, Source: c.Source, Token: c.Token,
+		Probe: Probe{Kind: KindUnusable, Target: strings.ToValidUTF8(reason, "")},
+	}
+	p, _, err := p.Normalized()
+	if err != nil { // the ID or the name is the problem
+		p.ID = fmt.Sprintf("unusable:%08x", crc32.ChecksumIEEE([]byte(reason)))
+		p.Name = p.ID
+	}
+	return p
+}
+
+// keepService reports whether a working service with this ID is registered, and
+// then adds it and its checks to keep. A definition without an ID may be meant
+// for any service, so "" keeps all of them.
+func (s *State) keepService(id string, keep map[string]bool) (kept bool) {
+	ids := []string{id}
+	if id == "" {
+		ids = sortedKeys(s.services)
+	}
+	for _, id := range ids {
+		if s.liveService(id) == nil || s.liveCheck("service:"+id+":unusable") != nil {
+			continue
+		}
+		kept, keep["service "+id] = true, true
+		for _, c := range s.checksOf(id) {
+			keep["check "+c.def.ID] = true
+		}
+	}
+	return kept
+}
+
+// unusableError returns the error that Replace reports for a placeholder.
+func unusableError(placeholder Check, kept bool) error {
+	if kept {
+		return fmt.Errorf("%s; the previous definition stays in use", placeholder.Probe.Target)
+	}
+	return errors.New(placeholder.Probe.Target)
+}
