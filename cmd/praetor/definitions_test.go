@@ -176,3 +176,14 @@ func TestAnUnusableDefinitionIsCriticalAndReplacesNoWorkingOne(t *testing.T) {
 		}
 	}
 }
+
+func TestListsOfChecksThatAreAssignedTwiceAreJoined(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "web.hcl")
+	if err := os.WriteFile(file, []byte(`service { name = "web" checks = [{ttl = "1s"}] checks = [{ttl = "2s"}] }`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	read, err := definitions(withFile(file), api.ServiceDefinition{}, "name", "")
+	if err != nil || len(read[0].Checks) != 2 {
+		t.Errorf("got %+v, %v; want two checks", read, err)
+	}
+}

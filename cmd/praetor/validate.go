@@ -75,7 +75,7 @@ func validate(c *invocation, format string, quiet bool) error {
 	}
 	// An agent would start, but leave out definitions that are not valid.
 	if left := local.New(0, local.Config{}).Replace(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(left) > 0 {
-		return fmt.Errorf("%w; definitions that the agent would leave out: %d", left[0], len(left))
+		return fmt.Errorf("%w; definitions that the agent cannot use: %d", left[0], len(left))
 	}
 	if !quiet {
 		fmt.Fprintln(c.stdout, "Configuration is valid!")

@@ -3,6 +3,7 @@ package config
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -89,12 +90,32 @@ func checkKeys(r *checkRead) table {
 }
 
 func readService(d *decoder, v *hcl.Value) (r serviceRead, ok bool) {
+	joinChecks(unwrapped(v))
 	ok = d.definition(v, &r.def, serviceKeys(&r))
 	r.checks = append(r.checks, r.more...)
 	for _, c := range r.checks {
 		r.def.Checks = append(r.def.Checks, c.def)
 	}
 	return r, ok
+}
+
+// joinChecks joins the lists of checks that a service assigns to the same key. If
+// only the last counted, the service would look healthy without the others.
+func joinChecks(service *hcl.Value) {
+	first := map[string]*hcl.Value{}
+	service.Members = slices.DeleteFunc(service.Members, func(m hcl.Member) bool {
+		key := folded(m.Key)
+		if m.Value.Kind != hcl.List || key != "check" && key != "checks" {
+			return false
+		}
+		list, again := first[key]
+		if again {
+			list.Items = append(list.Items, m.Value.Items...)
+		} else {
+			first[key] = m.Value
+		}
+		return again
+	})
 }
 
 func readCheck(d *decoder, v *hcl.Value) (r checkRead, ok bool) {
