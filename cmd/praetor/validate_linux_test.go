@@ -28,7 +28,7 @@ func TestValidateAgreesWithTheAgent(t *testing.T) {
 	for n, want := range map[int]string{
 		local.MaxServices: "",
 		len(services): `Error! service "s8192": this agent has 8192 services, which is the most; ` +
-			"definitions that the agent would leave out: 2\n",
+			"definitions that the agent cannot use: 2\n",
 	} {
 		name := filepath.Join(t.TempDir(), "many.json")
 		if err := os.WriteFile(name, []byte(`{"services": [`+strings.Join(services[:n], ",")+"]}"), 0o600); err != nil {
