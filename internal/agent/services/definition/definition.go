@@ -21,9 +21,8 @@ import (
 func Service(d api.ServiceDefinition, from local.Source) (local.Service, []string, error) {
 	s := local.Service{Spec: d.Spec(), Source: from}
 	var w warnings
-	if weights := &s.Spec.Weights; weights.Passing != 0 || weights.Warning != 0 {
-		weights.Passing = w.clamp("weights.passing", cmp.Or(weights.Passing, 1), 1, 65535)
-		weights.Warning = w.clamp("weights.warning", weights.Warning, 0, 65535)
+	if s.Spec.Weights.Warning != 0 { // Consul defaults each weight separately
+		s.Spec.Weights.Passing = cmp.Or(s.Spec.Weights.Passing, 1)
 	}
 	for _, c := range d.Checks {
 		lc, err := checkFrom(c, from, &w)
