@@ -168,7 +168,23 @@ func (a *API) agentForceLeave(c *call) (any, error) {
 // member would contradict, so nothing is done.
 var ErrAlive = errors.New("the member is alive, so nothing was done: stop its agent first")
 
-func (a *API) agentReload(c *call) (any, error) { return nil, a.cfg.Agent.Reload(c.r.Context()) }
+// ReloadReporter is an Agent that can tell what a reload has not applied.
+type ReloadReporter interface {
+	// ReloadAndReport is Agent.Reload, and returns warnings for the caller.
+	ReloadAndReport(ctx context.Context) (warnings []string, err error)
+}
+
+func (a *API) agentReload(c *call) (any, error) {
+	r, ok := a.cfg.Agent.(ReloadReporter)
+	if !ok {
+		return nil, a.cfg.Agent.Reload(c.r.Context())
+	}
+	warnings, err := r.ReloadAndReport(c.r.Context())
+	for _, w := range warnings {
+		c.warn(w)
+	}
+	return nil, err
+}
 
 func (a *API) agentMaintenance(c *call) (any, error) { return a.maintenance(c, "") }
 

@@ -82,7 +82,7 @@ const DefaultMaxWaiting = 50000
 type API struct {
 	cfg     Config
 	router  router
-	meter   *meter
+	meter   atomic.Pointer[meter]
 	waiting atomic.Int64 // how many blocking queries wait now
 	waker   waker        // wakes them
 	cache   *cache
@@ -115,7 +115,8 @@ func New(cfg Config) *API {
 	if cfg.Gossip == nil {
 		cfg.Gossip = func(context.Context) []GossipMember { return nil }
 	}
-	a := &API{cfg: cfg, meter: newMeter(cfg.Rates)}
+	a := &API{cfg: cfg}
+	a.SetRates(cfg.Rates)
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
 		a.agentRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
 		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.aclRoutes())
@@ -210,7 +211,7 @@ func (a *API) run(c *call, route *route, m method, cached bool) (any, error) {
 		}
 	}
 	if !route.local {
-		if err := a.meter.admit(c.r.Method, a.cfg.Now); err != nil {
+		if err := a.meter.Load().admit(c.r.Method, a.cfg.Now); err != nil {
 			return nil, err
 		}
 	}

@@ -78,7 +78,7 @@ func (a *API) measure() Metrics {
 	m.Timestamp = a.cfg.Now().UTC().Round(time.Second).String()
 	m.Points = []struct{}{}
 	m.Gauges = append(m.Gauges, Gauge{Name: "consul.http.blocking_queries", Value: float64(a.waiting.Load())})
-	m.Counters = append(m.Counters, a.meter.counters()...)
+	m.Counters = append(m.Counters, a.meter.Load().counters()...)
 	for _, r := range a.router.all {
 		r.addMetrics(&m)
 	}

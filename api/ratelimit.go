@@ -21,11 +21,19 @@ const rateBurst = 10
 // meter enforces the limits of Rates.
 type meter struct {
 	read, write *bucket
-	count       bool
+	rates       Rates
 }
 
 func newMeter(r Rates) *meter {
-	return &meter{read: newBucket(r.Read), write: newBucket(r.Write), count: r.Count}
+	return &meter{read: newBucket(r.Read), write: newBucket(r.Write), rates: r}
+}
+
+// SetRates replaces Config.Rates while the API serves requests. New limits begin with
+// a full burst and with counters of zero; the same limits change nothing.
+func (a *API) SetRates(r Rates) {
+	if m := a.meter.Load(); m == nil || m.rates != r {
+		a.meter.Store(newMeter(r))
+	}
 }
 
 // errRate is the answer to a request over the limit. The text is Consul's.
@@ -37,7 +45,7 @@ func (m *meter) admit(method string, now func() time.Time) error {
 	if method == http.MethodGet || method == http.MethodHead {
 		b = m.read
 	}
-	if b == nil || b.take(now()) || m.count {
+	if b == nil || b.take(now()) || m.rates.Count {
 		return nil
 	}
 	return errRate
@@ -46,7 +54,7 @@ func (m *meter) admit(method string, now func() time.Time) error {
 // counters returns how many requests were over each limit.
 func (m *meter) counters() (list []Sample) {
 	mode := "enforcing"
-	if m.count {
+	if m.rates.Count {
 		mode = "permissive"
 	}
 	for _, b := range []struct {

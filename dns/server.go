@@ -37,7 +37,8 @@ func DefaultLimits() Limits {
 // A Server answers the questions that arrive at one address, over UDP and TCP,
 // with a Handler.
 type Server struct {
-	handler *Handler
+	handler atomic.Pointer[Handler]
+	source  Source
 	limits  Limits
 	log     *slog.Logger
 
@@ -93,6 +94,7 @@ func (g gate) leave() { <-g }
 // afterwards. The error says what is wrong in cfg.
 func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.Logger) (*Server, error) {
 	s := &Server{
+		source:    src,
 		limits:    limits,
 		log:       log,
 		seeds:     seeds{rng: rng},
@@ -101,20 +103,29 @@ func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.
 		connected: make(gate, limits.Connections),
 		aside:     make(gate, limits.Recursions),
 	}
-	if cfg.Recursion.Exchange == nil {
-		// The recursors share the time for a question, so that there is time
-		// for the last one.
-		share := limits.Time / time.Duration(max(1, len(cfg.Recursion.Servers)))
-		cfg.Recursion.Exchange = networkExchange(cfg.Recursion, min(cfg.Recursion.Timeout, share))
-	}
-	cfg.Recursion.Exchange = s.gated(cfg.Recursion.Exchange)
-	var err error
-	if s.handler, err = NewHandler(cfg, src); err != nil {
+	if err := s.Configure(cfg); err != nil {
 		return nil, err
 	}
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	s.draining, s.drain = context.WithCancel(s.stopped)
 	return s, nil
+}
+
+// Configure replaces the configuration. It is safe to call while the server runs:
+// queries in progress finish with the old one. After an error nothing has changed.
+func (s *Server) Configure(cfg Config) error {
+	if cfg.Recursion.Exchange == nil {
+		// The recursors share the time for a question, so that there is time
+		// for the last one.
+		share := s.limits.Time / time.Duration(max(1, len(cfg.Recursion.Servers)))
+		cfg.Recursion.Exchange = networkExchange(cfg.Recursion, min(cfg.Recursion.Timeout, share))
+	}
+	cfg.Recursion.Exchange = s.gated(cfg.Recursion.Exchange)
+	h, err := NewHandler(cfg, s.source)
+	if err == nil {
+		s.handler.Store(h)
+	}
+	return err
 }
 
 // gated returns an Exchange that fails at once when too many others wait. So a
@@ -201,7 +212,7 @@ func (s *Server) overUDP(w dns.ResponseWriter, q *dns.Msg) {
 	if reply == nil {
 		return
 	}
-	if s.handler.offersTCP(reply) {
+	if s.handler.Load().offersTCP(reply) {
 		reply.Truncated = s.offers.first(time.Now(), offerFor(q, from))
 	}
 	if err := w.WriteMsg(reply); err != nil {
@@ -218,13 +229,13 @@ func addrOf(client net.Addr) netip.Addr {
 func (s *Server) answer(q *dns.Msg, t Transport, from netip.Addr) *dns.Msg {
 	if !s.working.enter() {
 		s.shed.Add(1)
-		return s.handler.empty(q, dns.RcodeServerFailure)
+		return s.handler.Load().empty(q, dns.RcodeServerFailure)
 	}
 	defer s.working.leave()
 	defer s.times.Since(time.Now())
 	ctx, cancel := context.WithTimeout(s.stopped, s.limits.Time)
 	defer cancel()
-	return s.handler.ReplyTo(ctx, s.seeds.next(), q, t, from)
+	return s.handler.Load().ReplyTo(ctx, s.seeds.next(), q, t, from)
 }
 
 // listen opens the same port over both transports. With port 0, the port that

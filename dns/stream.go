@@ -69,7 +69,7 @@ func (s *Server) serveConn(conn net.Conn) {
 		if q.Unpack(packet) != nil {
 			q = &dns.Msg{MsgHdr: q.MsgHdr} // no question: that is a format error
 		}
-		if s.handler.isOurs(q) || !s.aside.enter() {
+		if s.handler.Load().isOurs(q) || !s.aside.enter() {
 			s.replyTo(q, messages)
 			continue
 		}

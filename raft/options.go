@@ -137,3 +137,16 @@ var (
 	ErrNotVoter       = errors.New("raft: not a voter")
 	ErrSnapshotIndex  = errors.New("raft: no snapshot can be taken at this index")
 )
+
+// Tune changes ElectionTimeoutMin, ElectionTimeoutMax and KeepEntries of a running
+// server to those of c. Timers that are running keep their deadlines. LeaseTimeout
+// stays, so a lower ElectionTimeoutMin is an error. After an error nothing has changed.
+func (r *Raft) Tune(c Config) error {
+	next := r.cfg
+	next.ElectionTimeoutMin, next.ElectionTimeoutMax, next.KeepEntries = c.ElectionTimeoutMin, c.ElectionTimeoutMax, c.KeepEntries
+	next, err := next.withDefaults()
+	if err == nil {
+		r.cfg.ElectionTimeoutMin, r.cfg.ElectionTimeoutMax, r.cfg.KeepEntries = next.ElectionTimeoutMin, next.ElectionTimeoutMax, next.KeepEntries
+	}
+	return err
+}

@@ -69,6 +69,13 @@ func (k Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 // Reload makes the agent read its configuration files again.
 func (k Agent) Reload(ctx context.Context) error { return k.c.put(ctx, "/v1/agent/reload", nil, nil) }
 
+// ReloadAndReport is Reload, and returns the agent's warnings, such as the changed keys
+// that need a restart.
+func (k Agent) ReloadAndReport(ctx context.Context) (warnings []string, err error) {
+	_, header, err := k.c.do(ctx, request{method: "PUT", path: "/v1/agent/reload"})
+	return warningsOf(header), err
+}
+
 // Services returns the agent's services by ID.
 func (k Agent) Services(ctx context.Context) (byID map[string]api.AgentService, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/services", nil, &byID)

@@ -34,9 +34,16 @@ func (k Health) checks(ctx context.Context, path string, o QueryOptions) (list [
 // checks. "" means any tag. passingOnly leaves out instances with a check that
 // does not pass.
 func (k Health) Service(ctx context.Context, name, tag string, passingOnly bool, o QueryOptions) (list []api.ServiceEntry, meta QueryMeta, err error) {
+	return k.ServiceWithTags(ctx, name, []string{tag}, passingOnly, o)
+}
+
+// ServiceWithTags is like Service, and returns the instances that have all the tags.
+func (k Health) ServiceWithTags(ctx context.Context, name string, tags []string, passingOnly bool, o QueryOptions) (list []api.ServiceEntry, meta QueryMeta, err error) {
 	v := o.values()
-	if tag != "" {
-		v.Set("tag", tag)
+	for _, tag := range tags {
+		if tag != "" {
+			v.Add("tag", tag)
+		}
 	}
 	if passingOnly {
 		v.Set("passing", "")

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -37,7 +38,8 @@ const leaveTimeout = 10 * time.Second
 
 // runAgent runs an agent until it is told to stop.
 func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	cfg, warnings, err := config.Load(args, config.OS())
+	files := &configFiles{args: args}
+	cfg, warnings, err := files.load()
 	if errors.Is(err, flag.ErrHelp) {
 		config.Usage(stdout)
 		return exitOK
@@ -66,18 +68,21 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	own := newPipe()
 	watches := &watches{log: log, agent: own.client()}
 	defer watches.run(nil)
+	var first sync.Once
+	files.inForce(cfg.TLS)
 	a, err := agent.Start(agent.Options{
 		Config: cfg, Version: build, Log: log, Listener: own,
 		Reload: func() (*config.Config, []string, error) {
 			if err := reopen(); err != nil {
 				log.Warn("agent: the log goes on in the old file", "error", err)
 			}
-			next, warnings, err := config.Load(args, config.OS())
-			if err == nil {
-				level.Set(next.Log.Level)
-				watches.run(next.Watches)
-			}
-			return next, warnings, err
+			return files.load()
+		},
+		Reloaded: func(next *config.Config) {
+			first.Do(func() {}) // the watches of the start must not replace these
+			level.Set(next.Log.Level)
+			files.inForce(next.TLS)
+			watches.run(next.Watches)
 		},
 	})
 	if err != nil {
@@ -90,7 +95,7 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	// whole cluster starts, each server would wait for the others until systemd
 	// ends it.
 	manager.tell(log, isReady)
-	watches.run(cfg.Watches)
+	first.Do(func() { watches.run(cfg.Watches) })
 	if cfg.Statsd.Address != "" {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -100,13 +105,23 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		self.Token = a.OwnToken()
 		go reportToStatsd(ctx, cfg.Statsd, cfg.Node.Name, self, ticker.C, log)
 	}
-	return supervise(ctx, cfg, a, manager, log, signals, stderr)
+	return supervise(ctx, cfg, files, a, manager, log, signals, stderr)
 }
 
-// supervise waits for a signal, or until the agent ends by itself.
-func supervise(ctx context.Context, cfg *config.Config, a *agent.Agent, manager systemd, log *slog.Logger, signals <-chan os.Signal, stderr io.Writer) int {
+// supervise waits for a signal, or until the agent ends by itself. Meanwhile it polls
+// the files, if auto_reload_config is on.
+func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, manager systemd, log *slog.Logger, signals <-chan os.Signal, stderr io.Writer) int {
+	var poll <-chan time.Time
+	if cfg.AutoReload {
+		poll = time.Tick(pollFilesEvery)
+	}
 	for {
 		select {
+		case <-poll:
+			if files.settledChange() {
+				log.Info("agent: reloading, because configuration or TLS files have changed")
+				a.AutoReload(ctx) // reports its own failure
+			}
 		case s := <-signals:
 			if s == syscall.SIGHUP {
 				manager.tell(log, reloads, reloadTime())

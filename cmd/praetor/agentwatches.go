@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -25,34 +26,45 @@ type watches struct {
 	agent client.Config // leads to the agent's API
 
 	mu      sync.Mutex
-	running []config.Watch
-	stop    func() // ends them, and waits for what they run; nil if there are none
+	running []runningWatch
 }
 
-// run runs these watches instead of those before. Nothing happens if they are
-// the same.
+type runningWatch struct {
+	def    config.Watch
+	cancel context.CancelFunc
+	done   chan struct{} // closed when the watch and its handler have ended
+}
+
+// run makes list the set of running watches. A watch that is unchanged keeps
+// running, because a new one would call its handler again and replay old events.
 func (w *watches) run(list []config.Watch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if reflect.DeepEqual(list, w.running) {
-		return
-	}
-	if w.stop != nil {
-		w.stop()
-		w.stop = nil
-	}
-	w.running = list
-	if len(list) == 0 {
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var all sync.WaitGroup
+	obsolete := w.running
+	w.running = nil
+	var added []config.Watch
 	for _, def := range list {
-		all.Go(func() { w.watch(ctx, def) })
+		if i := slices.IndexFunc(obsolete, func(r runningWatch) bool { return reflect.DeepEqual(r.def, def) }); i >= 0 {
+			w.running = append(w.running, obsolete[i])
+			obsolete = slices.Delete(obsolete, i, i+1)
+		} else {
+			added = append(added, def)
+		}
 	}
-	w.stop = func() {
-		cancel()
-		all.Wait()
+	for _, r := range obsolete {
+		r.cancel()
+	}
+	for _, r := range obsolete {
+		<-r.done
+	}
+	for _, def := range added {
+		ctx, cancel := context.WithCancel(context.Background())
+		r := runningWatch{def, cancel, make(chan struct{})}
+		w.running = append(w.running, r)
+		go func() {
+			defer close(r.done)
+			w.watch(ctx, def)
+		}()
 	}
 }
 
@@ -68,7 +80,7 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 		return
 	}
 	o := watchOptions{
-		kind: def.Type, key: def.Key, prefix: def.Prefix, service: def.Service, tag: def.Tag, state: def.State,
+		kind: def.Type, key: def.Key, prefix: def.Prefix, service: def.Service, tags: def.Tags, state: def.State,
 		event: def.Event, passing: def.PassingOnly, shell: def.Shell != "", read: readOptions(def.Stale),
 	}
 	o.read.Filter = def.Filter

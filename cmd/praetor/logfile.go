@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"praetor/internal/agent/config"
@@ -35,12 +37,24 @@ type logFile struct {
 	begun time.Time
 }
 
+// logPath returns the file that log_file names, or an error if there can be no such file.
+func logPath(path string) (string, error) {
+	if info, err := os.Stat(path); strings.HasSuffix(path, "/") || err == nil && info.IsDir() {
+		path = filepath.Join(path, logName)
+	}
+	if _, err := os.Stat(path); errors.Is(err, syscall.ENOTDIR) {
+		return "", fmt.Errorf("log file: %w", err)
+	}
+	return path, nil
+}
+
 // openLogFile opens the log file that is configured.
 func openLogFile(c config.Log) (*logFile, error) {
-	l := &logFile{path: c.File, maxBytes: int64(c.MaxBytes), maxAge: c.MaxAge, keep: c.MaxFiles, now: time.Now}
-	if info, err := os.Stat(c.File); strings.HasSuffix(c.File, "/") || err == nil && info.IsDir() {
-		l.path = filepath.Join(c.File, logName)
+	path, err := logPath(c.File)
+	if err != nil {
+		return nil, err
 	}
+	l := &logFile{path: path, maxBytes: int64(c.MaxBytes), maxAge: c.MaxAge, keep: c.MaxFiles, now: time.Now}
 	if err := os.MkdirAll(filepath.Dir(l.path), 0o750); err != nil {
 		return nil, fmt.Errorf("log file: %w", err)
 	}

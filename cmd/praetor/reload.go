@@ -13,8 +13,8 @@ var reloadCommand = command{
 	about: `
 Makes the local agent read its configuration files again, as SIGHUP does.
 Services and checks are added, changed and removed as the files say now;
-what was registered over HTTP stays. Settings that need a restart are named
-in the agent's log.
+what was registered over HTTP stays. Unchanged watches and checks keep
+running. A warning names the changed keys that need a restart.
 
     $ praetor reload
     Configuration reload triggered`,
@@ -23,10 +23,14 @@ in the agent's log.
 			if err := noArguments(c); err != nil {
 				return err
 			}
-			if err := c.client.Agent.Reload(ctx); err != nil {
+			warnings, err := c.client.Agent.ReloadAndReport(ctx)
+			if err != nil {
 				return err
 			}
 			fmt.Fprintln(c.stdout, "Configuration reload triggered")
+			for _, w := range warnings {
+				fmt.Fprintln(c.stderr, "Warning: "+w)
+			}
 			return nil
 		}
 	},

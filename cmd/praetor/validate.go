@@ -5,10 +5,14 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
+	"strings"
 
+	"praetor/internal/agent"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/services/local"
+	"praetor/internal/redact"
 )
 
 var validateCommand = command{
@@ -16,9 +20,11 @@ var validateCommand = command{
 	usage:    "[options] FILE_OR_DIRECTORY ...",
 	synopsis: "check configuration files",
 	about: `
-Reads configuration files as the agent would, in the order given, without
-starting it. Give all the files that the agent will be given; only data_dir
-may be missing, since it is often said on the command line.
+Reads configuration files in the order given, and makes the checks that the
+agent makes at its start: of the settings, the certificates, the gossip key and
+the data directory. It opens no port and writes nothing, so the agent may be
+running. Give all the files that the agent will be given; only data_dir may be
+missing, since it is often given on the command line.
 
     $ praetor validate /etc/praetor.d
     Configuration is valid!
@@ -37,9 +43,7 @@ func validate(c *invocation, format string, quiet bool) error {
 	if len(c.args) == 0 {
 		return usageError("a file or a directory is needed")
 	}
-	// data_dir is usually given on the command line, so it may be missing in
-	// the files.
-	args := []string{"-data-dir=" + os.TempDir()}
+	var args []string
 	if format != "" {
 		args = append(args, "-config-format="+format)
 	}
@@ -65,6 +69,12 @@ func validate(c *invocation, format string, quiet bool) error {
 		return config.OS().ReadFile(name)
 	}
 	cfg, warnings, err := config.Load(args, env)
+	if err == nil && cfg.Log.File != "" {
+		_, err = logPath(cfg.Log.File)
+	}
+	if err == nil {
+		err = redact.Error(agent.Check(cfg, slog.New(redact.Handler(warningList{&warnings}))))
+	}
 	if !quiet || err != nil {
 		for _, w := range warnings {
 			fmt.Fprintln(c.stderr, "Warning: "+w)
@@ -80,5 +90,21 @@ func validate(c *invocation, format string, quiet bool) error {
 	if !quiet {
 		fmt.Fprintln(c.stdout, "Configuration is valid!")
 	}
+	return nil
+}
+
+// warningList is a slog.Handler that collects the warnings of agent.Check as lines.
+type warningList struct{ lines *[]string }
+
+func (w warningList) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelWarn }
+func (w warningList) WithAttrs([]slog.Attr) slog.Handler           { return w }
+func (w warningList) WithGroup(string) slog.Handler                { return w }
+
+func (w warningList) Handle(_ context.Context, r slog.Record) error {
+	line := strings.TrimPrefix(r.Message, "agent: ")
+	for a := range r.Attrs {
+		line += fmt.Sprintf(" %s=%q", a.Key, a.Value)
+	}
+	*w.lines = append(*w.lines, line)
 	return nil
 }

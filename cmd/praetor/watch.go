@@ -42,7 +42,7 @@ cannot be reached, the watch goes on trying.`,
 		fs.StringVar(&o.key, "key", "", "for key: the `key`")
 		fs.StringVar(&o.prefix, "prefix", "", "for keyprefix: the `prefix`")
 		fs.StringVar(&o.service, "service", "", "for service, and for checks if you like: the `name`")
-		fs.StringVar(&o.tag, "tag", "", "for service: only instances with the `tag`")
+		fs.Var(&o.tags, "tag", "for service: only instances with the `tag`;\nif it is given several times, with all of them")
 		fs.BoolVar(&o.passing, "passingonly", false, "for service: only instances whose checks all pass")
 		fs.StringVar(&o.state, "state", "", "for checks: only those in the `state`:\npassing, warning, critical or any")
 		fs.StringVar(&o.event, "name", "", "for event: the `name`; without it, all events")
@@ -58,12 +58,13 @@ cannot be reached, the watch goes on trying.`,
 }
 
 type watchOptions struct {
-	kind                string
-	key, prefix         string
-	service, tag, state string
-	event, filter       string
-	passing, shell      bool
-	read                client.QueryOptions
+	kind           string
+	key, prefix    string
+	service, state string
+	tags           repeated
+	event, filter  string
+	passing, shell bool
+	read           client.QueryOptions
 }
 
 // viewReader reads the current state of what is watched.
@@ -180,7 +181,7 @@ func (o watchOptions) reader(c *client.Client) (viewReader, error) {
 		return viewOf(c.Catalog.Nodes), nil
 	case "service":
 		return viewOf(func(ctx context.Context, q client.QueryOptions) ([]api.ServiceEntry, client.QueryMeta, error) {
-			return c.Health.Service(ctx, o.service, o.tag, o.passing, q)
+			return c.Health.ServiceWithTags(ctx, o.service, o.tags, o.passing, q)
 		}), missing("service", o.service)
 	case "checks":
 		return o.checks(c)

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -25,8 +24,8 @@ const (
 // An agent without access control still sends its tokens to the servers.
 func (a *Agent) buildAccess() error {
 	c := a.cfg.ACL
-	if err := cmp.Or(a.loadTokens(), a.checkPorts()); err != nil || !c.Enabled && !a.adoptsACLs() {
-		return err
+	if !c.Enabled && !a.adoptsACLs() {
+		return nil
 	}
 	g := access.Config{
 		Node: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter, Primary: c.Primary,

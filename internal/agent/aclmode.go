@@ -108,7 +108,7 @@ func (a *Agent) readGuarded() error {
 
 func (a *Agent) writeGuarded(guarded bool) error {
 	a.aclMode.guarded.Store(guarded)
-	if a.data == nil {
+	if !a.data.writable() {
 		return nil
 	}
 	return durable.Replace(a.data.file(fileGuarded), []byte(strconv.FormatBool(guarded)+"\n"))

@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -9,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"praetor/api"
@@ -37,6 +37,9 @@ type Options struct {
 	// Reload reads the configuration again, for SIGHUP and /v1/agent/reload. It
 	// is nil if the agent has no configuration files.
 	Reload func() (*config.Config, []string, error)
+	// Reloaded, if it is not nil, gets the configuration in force after each reload that
+	// was not rejected. It applies what the agent does not own, such as the log level.
+	Reloaded func(*config.Config)
 	// Listener, if it is not nil, is one more listener for the HTTP API.
 	Listener net.Listener
 
@@ -50,7 +53,7 @@ type Options struct {
 
 // Agent is one running agent. Start starts it, and Stop stops it.
 type Agent struct {
-	cfg        *config.Config
+	cfg        *config.Config // as of the start; see current
 	opts       Options
 	log        *slog.Logger
 	logStream  *telemetry.LogStream // lets clients listen to log
@@ -81,7 +84,8 @@ type Agent struct {
 	aclMode aclMode
 	peers   peerSettings
 
-	reloading slowlock.Mutex // held while the configuration changes
+	reloading slowlock.Mutex                // held while the configuration changes
+	reloaded  atomic.Pointer[config.Config] // nil until the first reload
 
 	leaving   chan struct{} // closed when the agent has left on a request over HTTP
 	leaveOnce sync.Once
@@ -116,16 +120,7 @@ func Start(opts Options) (_ *Agent, err error) {
 			return nil, err
 		}
 	}
-	if a.id, err = a.data.nodeID(a.cfg.Node.ID, a.cfg.Server.Enabled, opts.Rand); err != nil {
-		return nil, err
-	}
-	if a.guard, err = gossip.NewGuard(a.encryption(a.cfg.Node.Datacenter, gossip.RingLAN), a.log); err != nil {
-		return nil, err
-	}
-	if a.trust, err = a.newTrust(); err != nil {
-		return nil, err
-	}
-	if err = cmp.Or(a.readGuarded(), a.readPeerSettings()); err != nil {
+	if err = a.prepare(); err != nil {
 		return nil, err
 	}
 	ls, err := a.listen()

@@ -145,8 +145,11 @@ func (h agentAPI) forgetNode(ctx context.Context, name string) error {
 	return services.ResultError(h.cluster.Write(ctx, state.DeregisterCommand(catalog.Deregistration{Node: v.Node.Node})))
 }
 
-// Reload implements api.Agent.
-func (h agentAPI) Reload(ctx context.Context) error { return h.Agent.Reload(ctx) }
+// ReloadAndReport implements api.ReloadReporter. A client that disconnects must not
+// leave the reload half applied.
+func (h agentAPI) ReloadAndReport(ctx context.Context) ([]string, error) {
+	return h.reload(context.WithoutCancel(ctx), false)
+}
 
 // Monitor implements api.Agent.
 func (h agentAPI) Monitor(ctx context.Context, level slog.Level, asJSON bool, write func([]byte) error) {

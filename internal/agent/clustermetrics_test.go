@@ -39,14 +39,14 @@ func TestProfilesAreServedIfTheyAreOn(t *testing.T) {
 	for on, want := range map[bool]int{false: 404, true: 200} {
 		for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/cmdline"} {
 			w := httptest.NewRecorder()
-			withProfiles(on, (&Agent{cfg: new(config.Config)}).mayProfile, api).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+			withProfiles(func() bool { return on }, (&Agent{cfg: new(config.Config)}).mayProfile, api).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 			if w.Code != want {
 				t.Errorf("%s, on %v: %d, want %d", path, on, w.Code, want)
 			}
 		}
 	}
 	w := httptest.NewRecorder()
-	withProfiles(true, (&Agent{cfg: new(config.Config)}).mayProfile, api).ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
+	withProfiles(func() bool { return true }, (&Agent{cfg: new(config.Config)}).mayProfile, api).ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
 	if w.Code != 404 {
 		t.Errorf("another path does not reach the API: %d", w.Code)
 	}

@@ -34,7 +34,12 @@ type dataDir struct {
 	lock *os.File
 	log  LogDisk
 	raft *wal.Directory // the directory raft/ while the log is open in it
+
+	readOnly bool // opened by Check: not locked, and never written
 }
+
+// writable reports whether the agent keeps files here.
+func (d *dataDir) writable() bool { return d != nil && !d.readOnly }
 
 // LogDisk replaces the directory raft/ as the place of a server's log, if Disk is not nil.
 type LogDisk struct {
@@ -154,6 +159,9 @@ func (d *dataDir) nodeID(configured string, server bool, random entropy.Source) 
 		return "", fmt.Errorf("node ID: %w", err)
 	case id == "":
 		id = random.UUID()
+	}
+	if d.readOnly {
+		return id, nil
 	}
 	return id, durable.Replace(d.file("node-id"), []byte(id+"\n"))
 }

@@ -8,13 +8,14 @@ import (
 
 	"praetor/catalog"
 	"praetor/dns"
+	"praetor/internal/agent/config"
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/lookup"
 )
 
 // dnsConfig converts the agent's configuration into that of package dns.
-func (a *Agent) dnsConfig() dns.Config {
-	c, from := dns.DefaultConfig(), a.cfg.DNS
+func (a *Agent) dnsConfig(from config.DNS) dns.Config {
+	c := dns.DefaultConfig()
 	c.Domain, c.AltDomain = from.Domain, from.AltDomain
 	c.Datacenter, c.NodeName = a.cfg.Node.Datacenter, a.cfg.Node.Name
 	c.TTL = dns.TTL{Node: from.NodeTTL, Service: from.ServiceTTL}
@@ -43,11 +44,22 @@ func (a *Agent) newDNS(count int) error {
 	limits := dns.DefaultLimits()
 	limits.Connections = limit.SystemFiles().Dns(count, limits.Connections)
 	for range count {
-		s, err := dns.NewServer(a.dnsConfig(), dnsWithToken{a.lookups, a.tokens}, limits, a.opts.Rand.NewRand(), a.log)
+		s, err := dns.NewServer(a.dnsConfig(a.cfg.DNS), dnsWithToken{a.lookups, a.tokens}, limits, a.opts.Rand.NewRand(), a.log)
 		if err != nil {
 			return fmt.Errorf("DNS: %w", err)
 		}
 		a.dns = append(a.dns, s)
+	}
+	return nil
+}
+
+// checkDNS returns the error that a DNS server would have with these settings.
+func (a *Agent) checkDNS(c config.DNS) error {
+	if len(a.cfg.DNSListen()) == 0 {
+		return nil
+	}
+	if _, err := dns.NewServer(a.dnsConfig(c), dnsWithToken{}, dns.DefaultLimits(), nil, a.log); err != nil {
+		return fmt.Errorf("DNS: %w", err)
 	}
 	return nil
 }
@@ -60,7 +72,7 @@ func (a *Agent) serveDNS(ls *listeners) {
 
 // lookupConfig says how DNS reads the catalogs.
 func (a *Agent) lookupConfig() lookup.Config {
-	from := a.cfg.DNS
+	from := a.current().DNS
 	c := lookup.Config{Datacenter: a.cfg.Node.Datacenter, Cache: from.UseCache, MaxAge: from.CacheMaxAge}
 	if from.AllowStale {
 		c.MaxStale = from.MaxStale

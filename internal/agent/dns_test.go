@@ -22,7 +22,7 @@ func TestDNSUsesTheConfiguration(t *testing.T) {
 	a := &Agent{opts: Options{Network: network.System}, cfg: &config.Config{DNS: config.DNS{
 		OnlyPassing: true, UDPLimit: 5, Truncate: true, OfferTCP: true, MostAddresses: 2, NodeMetaTXT: true,
 	}}}
-	got := a.dnsConfig()
+	got := a.dnsConfig(a.cfg.DNS)
 	if diff := cmp.Diff(dns.UDPLimits{AnswerLimit: 5, Truncate: true, OfferTCP: true}, got.UDP); diff != "" {
 		t.Error(diff)
 	}
@@ -30,7 +30,7 @@ func TestDNSUsesTheConfiguration(t *testing.T) {
 		t.Error(diff)
 	}
 	a.cfg.DNS.UDPLimit = 0
-	if got := a.dnsConfig().UDP.AnswerLimit; got != math.MaxInt {
+	if got := a.dnsConfig(a.cfg.DNS).UDP.AnswerLimit; got != math.MaxInt {
 		t.Errorf("no limit became %d", got)
 	}
 }

@@ -175,7 +175,7 @@ func onlyFrom(key string, networks []netip.Prefix) func(newcomers, members []swi
 func (a *Agent) encryption(label, file string) gossip.Encryption {
 	e := gossip.Encryption{
 		Label: label, Key: a.cfg.Encrypt.Key, File: a.data.file(file), HistoryFile: a.data.file(file + gossip.HistorySuffix), Rand: a.opts.Rand,
-		SendClear: !a.cfg.Encrypt.Outgoing, TakeClear: !a.cfg.Encrypt.Incoming,
+		SendClear: !a.cfg.Encrypt.Outgoing, TakeClear: !a.cfg.Encrypt.Incoming, ReadOnly: !a.data.writable(),
 	}
 	if a.cfg.Encrypt.NoFile {
 		e.File = ""

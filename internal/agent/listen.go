@@ -91,21 +91,21 @@ func (ls *listeners) openHTTP(a *Agent) error {
 		if err != nil {
 			return portErr("HTTP", at, "-http-port", err)
 		}
-		ls.http = append(ls.http, a.trust.HTTP(limit.PerClient(l, a.cfg.Limits.HTTPConns, places, a.log.Warn)))
+		ls.http = append(ls.http, a.trust.HTTP(limit.PerClient(l, a.connsPerClient, places, a.log.Warn)))
 	}
 	for _, at := range a.cfg.HTTPSListen() {
 		l, err := a.opts.Network.Listen("tcp", at.String())
 		if err != nil {
 			return portErr("HTTPS", at, "-https-port", err)
 		}
-		ls.http = append(ls.http, a.trust.HTTPS(limit.PerClient(l, a.cfg.Limits.HTTPConns, places, a.log.Warn)))
+		ls.http = append(ls.http, a.trust.HTTPS(limit.PerClient(l, a.connsPerClient, places, a.log.Warn)))
 	}
 	for _, path := range a.cfg.Sockets.HTTP {
 		l, err := listenUnix(a.opts.Network, path, a.cfg.Sockets)
 		if err != nil {
 			return err
 		}
-		ls.http = append(ls.http, limit.PerClient(l, a.cfg.Limits.HTTPConns, places, a.log.Warn))
+		ls.http = append(ls.http, limit.PerClient(l, a.connsPerClient, places, a.log.Warn))
 	}
 	if a.opts.Listener != nil {
 		ls.http = append(ls.http, a.opts.Listener)
@@ -163,7 +163,7 @@ func (a *Agent) serveHTTP(ctx context.Context, ls *listeners, h http.Handler) {
 	if a.cfg.Addresses.TranslateWAN {
 		h = api.TranslateAddresses(a.cfg.Node.Datacenter, h)
 	}
-	h = a.unlessUnguarded(a.forUsers(withProfiles(a.cfg.HTTP.Debug, a.mayProfile, h)))
+	h = a.unlessUnguarded(a.forUsers(withProfiles(func() bool { return a.current().HTTP.Debug }, a.mayProfile, h)))
 	for _, l := range ls.http {
 		s := api.NewServer(ctx, ui.New(a.page(), httpAccess{a.cfg.HTTP, a.routes.Resolve, h}))
 		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeader
@@ -199,6 +199,8 @@ func listenUnix(n network.Network, path string, s config.Sockets) (net.Listener,
 	return nil, fmt.Errorf("listen for HTTP on unix://%s: %w", path, err)
 }
 
+var errNoSocket = errors.New("there is a file that is no socket; remove it, or choose another path")
+
 func takeSocket(n network.Network, path string) (net.Listener, error) {
 	info, err := os.Lstat(path)
 	switch {
@@ -206,7 +208,7 @@ func takeSocket(n network.Network, path string) (net.Listener, error) {
 	case err != nil:
 		return nil, err
 	case info.Mode().Type() != fs.ModeSocket:
-		return nil, errors.New("there is a file that is no socket; remove it, or choose another path")
+		return nil, errNoSocket
 	default:
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -221,9 +223,9 @@ func takeSocket(n network.Network, path string) (net.Listener, error) {
 	return n.Listen("unix", path)
 }
 
-// ownSocket sets the owner and the mode of a socket.
-func ownSocket(path string, s config.Sockets) error {
-	uid, err := ownerID(s.User, func(name string) (string, error) {
+// socketOwner returns the IDs of the user and the group of the sockets.
+func socketOwner(s config.Sockets) (uid, gid int, err error) {
+	uid, err = ownerID(s.User, func(name string) (string, error) {
 		u, err := user.Lookup(name)
 		if err != nil {
 			return "", fmt.Errorf("unix_sockets.user: %w", err)
@@ -231,15 +233,21 @@ func ownSocket(path string, s config.Sockets) error {
 		return u.Uid, nil
 	})
 	if err != nil {
-		return err
+		return 0, 0, err
 	}
-	gid, err := ownerID(s.Group, func(name string) (string, error) {
+	gid, err = ownerID(s.Group, func(name string) (string, error) {
 		g, err := user.LookupGroup(name)
 		if err != nil {
 			return "", fmt.Errorf("unix_sockets.group: %w", err)
 		}
 		return g.Gid, nil
 	})
+	return uid, gid, err
+}
+
+// ownSocket sets the owner and the mode of a socket.
+func ownSocket(path string, s config.Sockets) error {
+	uid, gid, err := socketOwner(s)
 	if err != nil {
 		return err
 	}

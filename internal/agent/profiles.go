@@ -10,13 +10,10 @@ import (
 
 // withProfiles adds the profiles of Go to the API. They tell much about the
 // agent and cost it time, so they must be turned on with enable_debug.
-func withProfiles(on bool, may func(*http.Request) error, api http.Handler) http.Handler {
-	if !on {
-		return api
-	}
+func withProfiles(on func() bool, may func(*http.Request) error, api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, ok := strings.CutPrefix(r.URL.Path, "/debug/pprof/")
-		if !ok {
+		if !ok || !on() {
 			api.ServeHTTP(w, r)
 			return
 		}

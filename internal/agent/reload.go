@@ -1,10 +1,12 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"strings"
+	"time"
 
 	"praetor/catalog"
 	"praetor/internal/agent/config"
@@ -24,45 +26,97 @@ func (a *Agent) catalogNode() catalog.Node {
 func (a *Agent) nodeMeta() map[string]string {
 	_, release, _ := strings.Cut(a.opts.Version, "+praetor.") // as the command version prints it
 	meta := map[string]string{"consul-network-segment": "", "consul-version": release}
-	if len(a.cfg.Node.Meta)+len(meta) > catalog.MaxMeta {
-		return a.cfg.Node.Meta
+	own := a.current().Node.Meta
+	if len(own)+len(meta) > catalog.MaxMeta {
+		return own
 	}
-	maps.Copy(meta, a.cfg.Node.Meta)
+	maps.Copy(meta, own)
 	return meta
 }
 
-// Reload reads the configuration again. TLS, definitions and the node's metadata
-// take effect at once. So does the log level, which the creator of the log
-// sets. Reload logs which changes need a restart.
+// current returns the configuration in force. Read reloadable settings from it;
+// a.cfg stays as it was at the start.
+func (a *Agent) current() *config.Config { return cmp.Or(a.reloaded.Load(), a.cfg) }
+
+func (a *Agent) connsPerClient() int { return a.current().Limits.HTTPConns }
+
+// Reload reads the configuration again and applies the reloadable settings. It logs
+// its errors, and the changes that need a restart.
 func (a *Agent) Reload(ctx context.Context) error {
+	_, err := a.reload(ctx, false)
+	return err
+}
+
+// AutoReload is Reload for a change of files that no operator has confirmed. As in
+// Consul, it does not change whom the agent trusts.
+func (a *Agent) AutoReload(ctx context.Context) error {
+	_, err := a.reload(ctx, true)
+	return err
+}
+
+// reload returns warnings for the operator who asked for it.
+func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, err error) {
 	if a.opts.Reload == nil {
-		return errors.New("this agent was started without configuration files, so there is nothing to reload")
+		return nil, errors.New("this agent was started without configuration files, so there is nothing to reload")
 	}
 	a.reloading.Lock()
 	defer a.reloading.Unlock()
 	next, warnings, err := a.opts.Reload()
 	if err == nil {
+		err = a.checkDNS(next.DNS)
+	}
+	if err == nil {
+		if running := a.current().TLS; automatic && !running.SameTrust(next.TLS) {
+			next.TLS = running
+			warnings = append(warnings, "the TLS settings stay as they were: auto_reload_config does not change verify_*, ca_file, ca_path or auto_encrypt; run 'praetor reload'")
+		}
 		err = a.trust.Reload(next.TLS)
 	}
 	if err != nil {
 		a.log.Error("agent: reload failed, all stays as it was", "error", err)
-		return err
+		return nil, err
 	}
-	if a.driver != nil {
-		a.refreshTags(ctx)
-	}
-	merged, more := config.Reload(a.cfg, next)
+	merged, more := config.Reload(a.current(), next)
 	for _, w := range append(warnings, more...) {
 		a.log.Warn("agent: " + w)
 	}
-	if err := a.tokens.Configure(next.ACL.Tokens); err != nil {
-		return err
+	a.reloaded.Store(merged)
+	if err := a.apply(ctx, merged); err != nil {
+		a.log.Error("agent: reload was applied only in part", "error", err)
+		return nil, err
 	}
-	a.cfg.Node.Meta, a.cfg.Definitions = merged.Node.Meta, merged.Definitions
-	d := next.Definitions
-	if err := a.services.Redefine(ctx, a.catalogNode(), d.Services, d.Checks); err != nil {
-		return err
+	a.log.Info("agent: configuration reloaded", "services", len(next.Definitions.Services), "checks", len(next.Definitions.Checks))
+	if keys := config.NeedRestart(merged, next); len(keys) > 0 {
+		report = append(report, "these changed keys need a restart: "+strings.Join(keys, ", "))
 	}
-	a.log.Info("agent: configuration reloaded", "services", len(d.Services), "checks", len(d.Checks))
-	return nil
+	if next.Autopilot != merged.Autopilot {
+		report = append(report, "autopilot is only the initial configuration: use 'praetor operator autopilot set-config'")
+	}
+	return report, nil
+}
+
+// apply passes the reloadable settings to the parts that keep a copy of them. One
+// part's error does not keep the others from getting theirs.
+func (a *Agent) apply(ctx context.Context, next *config.Config) error {
+	errs := []error{a.tokens.Configure(next.ACL.Tokens)}
+	if a.driver != nil {
+		a.refreshTags(ctx)
+		errs = append(errs, a.driver.Call(ctx, func(time.Duration) {
+			if err := a.driver.server.Tune(tuning(next.Raft)); err != nil {
+				a.log.Error("agent: the Raft settings stay as they were", "error", err)
+			}
+		}))
+	}
+	a.routes.SetRates(rates(next.Limits.Rate))
+	a.lookups.Configure(a.lookupConfig())
+	for _, s := range a.dns {
+		errs = append(errs, s.Configure(a.dnsConfig(next.DNS)))
+	}
+	errs = append(errs,
+		a.services.SetDiscardOutput(ctx, next.Checks.DiscardOutput),
+		a.services.Redefine(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks))
+	if a.opts.Reloaded != nil {
+		a.opts.Reloaded(next)
+	}
+	return errors.Join(errs...)
 }

@@ -72,7 +72,7 @@ func poolGauges(p *gossip.Pool, name string) []api.Gauge {
 
 // Self implements api.Agent.
 func (h agentAPI) Self() api.Self {
-	c := h.cfg
+	c := h.current()
 	self := api.Self{
 		Config: api.SelfConfig{
 			Datacenter: c.Node.Datacenter, PrimaryDatacenter: c.ACL.Primary, NodeName: c.Node.Name, NodeID: h.id,
@@ -81,9 +81,7 @@ func (h agentAPI) Self() api.Self {
 		DebugConfig: debugConfig(c),
 		Stats:       h.stats(),
 	}
-	h.reloading.Lock()
 	self.Meta = c.Node.Meta
-	h.reloading.Unlock()
 	if place, ok, err := h.lan.Coordinate(context.Background()); ok && err == nil {
 		self.Coord = &place
 	}

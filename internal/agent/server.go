@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"praetor/dns"
+	"praetor/internal/agent/config"
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/telemetry"
@@ -59,6 +60,9 @@ func (a *Agent) serveServers(ctx context.Context, l net.Listener) {
 	}
 	a.goRun(func() { a.watchACLs(ctx) })
 	a.goRun(func() { a.adoptExternalNodes(ctx) })
+	if a.cfg.Autopilot.Given {
+		a.goRun(func() { a.initAutopilot(ctx) })
+	}
 	answers = transport.ReportLeader(func() (string, time.Duration) {
 		st := a.driver.server.Status()
 		return st.Address, a.driver.Now() - st.LeaderSince
@@ -84,10 +88,7 @@ func (a *Agent) newServer(now time.Duration) (*server.Server, error) {
 	var snapshot *state.View
 	cfg := a.serverConfig()
 	if !a.cfg.Storage.Memory {
-		err := a.data.refuseConsulLog()
-		if err != nil {
-			return nil, err
-		}
+		var err error
 		if a.wal, stored, err = a.data.openLog(); err != nil {
 			return nil, err
 		}
@@ -121,13 +122,18 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 	return state.LoadView(src)
 }
 
-func (a *Agent) serverConfig() server.Config {
-	r := raft.Config{
-		ElectionTimeoutMin: a.cfg.Raft.ElectionMin,
-		ElectionTimeoutMax: a.cfg.Raft.ElectionMax,
-		HeartbeatInterval:  a.cfg.Raft.Heartbeat,
-		KeepEntries:        a.cfg.Raft.TrailingLogs,
+// tuning returns the part of a server's configuration that a reload can change.
+func tuning(c config.Raft) server.Config {
+	return server.Config{
+		Raft:            raft.Config{ElectionTimeoutMin: c.ElectionMin, ElectionTimeoutMax: c.ElectionMax, KeepEntries: c.TrailingLogs},
+		SnapshotEntries: uint64(c.SnapshotThreshold), SnapshotInterval: c.SnapshotInterval,
 	}
+}
+
+func (a *Agent) serverConfig() server.Config {
+	t := tuning(a.cfg.Raft)
+	r := t.Raft
+	r.HeartbeatInterval = a.cfg.Raft.Heartbeat
 	return server.Config{
 		ID: raft.NodeID(a.id), Name: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter,
 		Addr:  a.serverAddr(),
@@ -136,7 +142,7 @@ func (a *Agent) serverConfig() server.Config {
 		Raft: r, Gossip: a.gossipConfig(),
 		MeetTimeout:     3 * join.Stagger, // gossip gets past two silent members
 		HoldTimeout:     a.cfg.Raft.LeaderWait,
-		SnapshotEntries: uint64(a.cfg.Raft.SnapshotThreshold), SnapshotInterval: a.cfg.Raft.SnapshotInterval,
+		SnapshotEntries: t.SnapshotEntries, SnapshotInterval: t.SnapshotInterval,
 		Rand:  a.opts.Rand.NewRand(),
 		Trace: telemetry.NewRaftLog(a.log, a.nameOf).Tell,
 	}

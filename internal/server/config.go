@@ -83,6 +83,22 @@ func (c *Config) fill() {
 	setDefault(&c.SnapshotBytes, DefaultSnapshotBytes)
 }
 
+// Tune applies the snapshot settings of c, and those of c.Raft that [raft.Raft.Tune]
+// takes, to a running server.
+func (s *Server) Tune(c Config) error {
+	if err := s.raft.Tune(c.Raft); err != nil {
+		return err
+	}
+	c.fill()
+	r := &s.cfg.Raft
+	r.ElectionTimeoutMin, r.ElectionTimeoutMax, r.KeepEntries = c.Raft.ElectionTimeoutMin, c.Raft.ElectionTimeoutMax, c.Raft.KeepEntries
+	if c.SnapshotEntries != s.cfg.SnapshotEntries || c.SnapshotInterval != s.cfg.SnapshotInterval {
+		s.cfg.SnapshotEntries, s.cfg.SnapshotInterval = c.SnapshotEntries, c.SnapshotInterval
+		s.snapshots.at = 0 // schedule the next snapshot again
+	}
+	return nil
+}
+
 func setDefault[T comparable](p *T, v T) {
 	var zero T
 	if *p == zero {

@@ -29,6 +29,8 @@ type Config struct {
 	GossipWAN   Gossip `key:"gossip_wan."`
 	Leave       Leave
 	Raft        Raft
+	Autopilot   Autopilot `key:"autopilot"`
+	AutoReload  bool      `key:"auto_reload_config"` // reload when the configuration files or the TLS files change
 	DNS         DNS
 	HTTP        HTTP
 	Limits      Limits

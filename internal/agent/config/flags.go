@@ -37,6 +37,7 @@ var groups = []group{
 		{[]string{"config-dir"}, "DIR", "Read every *.json and *.hcl file of this folder, in the order of their names. Can be given several times.", nil},
 		{[]string{"hcl"}, "TEXT", "Settings in HCL, as in a file. Can be given several times.", nil},
 		{[]string{"config-format"}, "FORMAT", "json or hcl, for files whose names do not say it.", nil},
+		{[]string{"auto-reload-config"}, "", "Reload when these files, or the TLS files that they name, have changed.", switchFlag(func(c *draft) *bool { return &c.AutoReload })},
 		{[]string{"data-dir"}, "DIR", "Where the agent keeps what must survive a restart. Needed unless -dev.", textFlag(func(c *draft) *string { return &c.Storage.Dir })},
 		{[]string{"pid-file"}, "FILE", "Write the process ID there.", textFlag(func(c *draft) *string { return &c.Storage.PIDFile })},
 	}},

@@ -87,6 +87,9 @@ func (c *draft) keys() table {
 		"raft_snapshot_interval":  duration(&c.Raft.SnapshotInterval),
 		"raft_trailing_logs":      number(&c.Raft.TrailingLogs, 1, 1<<31-1),
 
+		"autopilot":          c.autopilot(),
+		"auto_reload_config": boolean(&c.AutoReload),
+
 		"performance":     object(c.performanceKeys()),
 		"limits":          object(c.limitKeys()),
 		"session_ttl_min": duration(&c.Limits.SessionTTLMin),

@@ -33,6 +33,10 @@ type Environment struct {
 	ReadDir    func(name string) ([]string, error) // the names of the files in a folder, sorted
 }
 
+// UnknownDir is the data directory of a configuration for [Environment.Elsewhere] that
+// names none. The agent usually gets it on the command line.
+const UnknownDir = "(unknown)"
+
 // OS returns the environment of this machine.
 func OS() Environment {
 	return Environment{Hostname: os.Hostname, Interfaces: osInterfaces, LookupHost: net.LookupHost, ReadFile: readFile, ReadDir: readDir}
@@ -115,6 +119,9 @@ func load(args []string, env Environment) (*Config, []string, error) {
 			return nil, warnings, fmt.Errorf("command line: %w", err)
 		}
 	}
+	if env.Elsewhere && c.Storage.Dir == "" {
+		c.Storage.Dir = UnknownDir
+	}
 	warnings = append(warnings, c.warnings...)
 	more, err := c.finish(env)
 	return &c.Config, append(warnings, more...), err
@@ -130,6 +137,7 @@ func defaults() *draft {
 				Interval: 30 * time.Second, IntervalWAN: 30 * time.Second,
 				ForgetLAN: swim.DefaultLAN().ReapAfter, ForgetWAN: swim.DefaultWAN().ReapAfter,
 			},
+			Autopilot: defaultAutopilot(),
 			Encrypt:   Encrypt{Incoming: true, Outgoing: true},
 			GossipLAN: gossipOf(swim.DefaultLAN()), GossipWAN: gossipOf(swim.DefaultWAN()),
 			Raft: Raft{

@@ -9,18 +9,33 @@ import (
 	"praetor/internal/redact"
 )
 
-// reloadable are the settings that a running agent takes from changed files.
-var reloadable = []string{"node_meta", "log_level", "service", "services", "check", "checks", "watches", "tls", "acl.tokens"}
+// reloadable are the settings that a running agent takes from changed files. A key
+// includes the keys below it.
+var reloadable = []string{
+	"node_meta", "log_level", "service", "services", "check", "checks", "watches", "tls", "acl.tokens",
+	"dns_config", "recursor", "recursors", "discard_check_output", "enable_debug",
+	"limits.http_max_conns_per_client", "limits.request_limits",
+	"raft_snapshot_threshold", "raft_snapshot_interval", "raft_trailing_logs",
+	"performance.raft_multiplier", "raft election, least", "raft election, most",
+}
+
+func isReloadable(key string) bool {
+	return slices.ContainsFunc(reloadable, func(r string) bool { return key == r || strings.HasPrefix(key, r+".") })
+}
 
 // Reload returns the configuration of a running agent after its files were read
-// again into next. It takes the reloadable settings from next. Every other
-// setting needs a restart; there is one warning for each that has changed.
+// again into next. It takes the reloadable settings from next, and returns one
+// warning for each other setting that has changed.
 func Reload(running, next *Config) (*Config, []string) {
 	c := *running
 	var warnings []string
 	differences("", reflect.ValueOf(&c).Elem(), reflect.ValueOf(next).Elem(), func(key string, was, is reflect.Value) {
-		if slices.Contains(reloadable, key) {
+		if isReloadable(key) {
 			was.Set(is)
+			return
+		}
+		if key == "autopilot" {
+			warnings = append(warnings, "autopilot has changed in the files, but is only the initial configuration: use 'praetor operator autopilot set-config'")
 			return
 		}
 		change := fmt.Sprintf("is %v in the files now and %v in the running agent", is, was)
@@ -30,6 +45,30 @@ func Reload(running, next *Config) (*Config, []string) {
 		warnings = append(warnings, redact.Text(key+" "+change+": this needs a restart"))
 	})
 	return &c, warnings
+}
+
+// NeedRestart returns the sorted keys that differ between running and next, and
+// that only a restart applies.
+func NeedRestart(running, next *Config) (keys []string) {
+	differences("", reflect.ValueOf(*running), reflect.ValueOf(*next), func(key string, _, _ reflect.Value) {
+		if key == "leave on interrupt" {
+			key = "skip_leave_on_interrupt"
+		}
+		if !isReloadable(key) && key != "autopilot" {
+			keys = append(keys, key)
+		}
+	})
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// SameTrust reports whether t and u verify the same peers against the same CA files.
+func (t TLS) SameTrust(u TLS) bool {
+	same := func(p, q TLSPort) bool {
+		return p.VerifyIncoming == q.VerifyIncoming && p.CAFile == q.CAFile && p.CAPath == q.CAPath
+	}
+	return same(t.HTTPS, u.HTTPS) && same(t.RPC, u.RPC) &&
+		t.VerifyOutgoing == u.VerifyOutgoing && t.VerifyServerName == u.VerifyServerName && t.AutoEncrypt == u.AutoEncrypt
 }
 
 // differences calls report for each setting that differs between two values of

@@ -29,7 +29,7 @@ func (t table) describe(within string, reload bool) []Key {
 		s := t[name]
 		k := Key{Name: within + name, Form: s.form, Default: printed(s.field), Vain: s.vain}
 		_, isTLS := new(draft).tlsKeys()[k.Name]
-		k.Reload = reload || isTLS || slices.Contains(reloadable, k.Name)
+		k.Reload = reload || isTLS || isReloadable(k.Name)
 		_, single := t[strings.TrimSuffix(name, "s")]
 		if s.keys == nil || single && strings.HasSuffix(name, "s") { // "service" tells what is in "services"
 			all = append(all, k)

@@ -20,7 +20,7 @@ var unsupportedKeys = map[string]string{
 	"segment_limit": noTenant, "segment_name_limit": noTenant,
 	"audit": noTenant, "locality": noTenant, "reporting": noTenant, "cloud": noTenant,
 
-	"autopilot": "change it with 'praetor operator autopilot set-config'", "cache": fixed, "raft_protocol": fixed, "protocol": fixed,
+	"cache": fixed, "raft_protocol": fixed, "protocol": fixed,
 	"raft_logstore":               fixed,
 	"advertise_reconnect_timeout": fixed,
 	"default_query_time":          fixed, "max_query_time": fixed, "read_replica": fixed,
@@ -35,9 +35,9 @@ var unsupportedKeys = map[string]string{
 	"statsd_addr": "metrics are read from /v1/agent/metrics", "statsite_addr": "metrics are read from /v1/agent/metrics",
 	"statsite_prefix": "metrics are read from /v1/agent/metrics", "dogstatsd_addr": "metrics are read from /v1/agent/metrics",
 	"dogstatsd_tags": "metrics are read from /v1/agent/metrics", "experiments": "there are no experiments here",
-	"retry_max_wan":      forever,
-	"auto_reload_config": "send SIGHUP to reload", "http_api_response_headers": "use http_config.response_headers",
-	"use_streaming_backend": "blocking queries always wait on what they read",
+	"retry_max_wan":             forever,
+	"http_api_response_headers": "use http_config.response_headers",
+	"use_streaming_backend":     "blocking queries always wait on what they read",
 }
 
 // ignoredKeys are Consul's keys for behavior that is always on here.
@@ -60,6 +60,5 @@ var unsupportedFlags = map[string]string{
 
 // unsupportedSwitches are unsupported flags without a value.
 var unsupportedSwitches = map[string]string{
-	"auto-reload-config": unsupportedKeys["auto_reload_config"],
-	"non-voting-server":  fixed, "read-replica": fixed,
+	"non-voting-server": fixed, "read-replica": fixed,
 }

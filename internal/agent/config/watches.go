@@ -3,7 +3,6 @@ package config
 import (
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"praetor/internal/hcl"
@@ -15,7 +14,7 @@ type Watch struct {
 	Type        string // key, keyprefix, services, nodes, service, checks or event
 	Key, Prefix string
 	Service     string
-	Tag         string
+	Tags        []string // an instance must have all
 	PassingOnly bool
 	State       string
 	Event       string
@@ -60,6 +59,8 @@ func (c *draft) watch(d *decoder, v *hcl.Value) {
 		d.warn(v.At, "has no effect: type %q is none of key, keyprefix, services, nodes, service, checks and event", w.Type)
 	case value == "":
 		d.warn(v.At, "has no effect: a watch of type %q needs to know which", w.Type)
+	case w.Type == "checks" && w.Service != "" && w.State != "":
+		d.warn(v.At, "has no effect: a watch of checks takes service or state, not both; use service with a filter on Status")
 	case len(w.Args) == 0 && w.Shell == "" && w.HTTP.URL == "":
 		d.warn(v.At, "has no effect: a watch needs args, the command to run, or http_handler_config")
 	default:
@@ -67,19 +68,28 @@ func (c *draft) watch(d *decoder, v *hcl.Value) {
 	}
 }
 
+// stringOrList reads a list with list, and any other value with one.
+func stringOrList(one, list setting) setting {
+	return setting{form: "string or list of strings", set: func(d *decoder, v *hcl.Value) {
+		if v.Kind == hcl.List {
+			list.set(d, v)
+		} else {
+			one.set(d, v)
+		}
+	}}
+}
+
 func watchKeys(w *Watch) table {
-	tags := func(d *decoder, v *hcl.Value) {
-		if v.Kind != hcl.List {
-			text(&w.Tag).set(d, v)
-			return
+	tag := parsed(nil, func(s string) error {
+		if s != "" {
+			w.Tags = append(w.Tags, s)
 		}
-		var all []string
-		textList(&all).set(d, v)
-		if len(all) > 1 {
-			d.warn(v.At, "only the first tag counts")
-		}
-		w.Tag = strings.Join(all[:min(len(all), 1)], "")
-	}
+		return nil
+	})
+	command := secret(stringOrList(text(&w.Shell), setting{set: func(d *decoder, v *hcl.Value) {
+		w.Args = nil // args and handler do not add up
+		textList(&w.Args).set(d, v)
+	}}))
 	header := func(d *decoder, key string, v *hcl.Value) {
 		var values []string
 		textList(&values).set(d, v)
@@ -87,10 +97,10 @@ func watchKeys(w *Watch) table {
 	}
 	handlerType := "" // said by the other keys too
 	return table{
-		"type": text(&w.Type), "key": text(&w.Key), "prefix": text(&w.Prefix), "service": text(&w.Service), "tag": {form: "string", set: tags},
+		"type": text(&w.Type), "key": text(&w.Key), "prefix": text(&w.Prefix), "service": text(&w.Service), "tag": stringOrList(tag, each(tag)),
 		"passingonly": boolean(&w.PassingOnly), "state": text(&w.State), "name": text(&w.Event), "filter": text(&w.Filter),
 		"stale": boolean(&w.Stale), "token": secret(text(&w.Token)), "datacenter": text(&w.Datacenter),
-		"args": secret(textList(&w.Args)), "handler": secret(text(&w.Shell)), "handler_type": text(&handlerType),
+		"args": command, "handler": command, "handler_type": text(&handlerType),
 		"http_handler_config": object(table{
 			"path": secret(text(&w.HTTP.URL)), "method": text(&w.HTTP.Method), "timeout": duration(&w.HTTP.Timeout),
 			"tls_skip_verify": boolean(&w.HTTP.SkipVerify),

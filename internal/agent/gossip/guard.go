@@ -54,6 +54,8 @@ type Guard struct {
 	change      sync.Mutex      // held while the ring is changed; guards history
 	history     keyring.History // of removed keys; see catchup.go
 	historyFile string
+
+	readOnly bool // see Encryption.ReadOnly
 }
 
 // drop counts the messages that were dropped for one reason.
@@ -83,11 +85,13 @@ type Encryption struct {
 	HistoryFile          string         // records which keys were removed; "" means no file
 	SendClear, TakeClear bool           // send or accept messages that are not encrypted; see Guard
 	Rand                 entropy.Source // provides the nonces
+	ReadOnly             bool           // never write File
 }
 
 // NewGuard returns the guard of a pool.
 func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
+	g.readOnly = e.ReadOnly
 	g.sendClear, g.takeClear, g.random = e.SendClear, e.TakeClear, e.Rand
 	if err := g.loadHistory(e.HistoryFile); err != nil {
 		return nil, err

@@ -39,7 +39,9 @@ const lateSpareFor = 10 * time.Minute
 func (g *Guard) loadRing(path string, configured keyring.Key) error {
 	removed := g.history.Removed(configured)
 	if path != "" {
-		g.save = func(r *keyring.Ring) error { return writeRing(path, r) }
+		if !g.readOnly {
+			g.save = func(r *keyring.Ring) error { return writeRing(path, r) }
+		}
 		r, err := readRing(path, g.log)
 		if err != nil {
 			return err

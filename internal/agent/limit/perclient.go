@@ -14,7 +14,7 @@ import (
 // before its request is read, and is closed.
 type perClient struct {
 	net.Listener
-	limit     int           // 0 means no limit
+	limit     func() int    // 0 means no limit
 	places    chan struct{} // a token for each connection, also of other listeners
 	warn      func(msg string, args ...any)
 	told, all Warning // warnings of one client and of all; Accept's alone
@@ -23,10 +23,11 @@ type perClient struct {
 	open map[string]int // connections by client address
 }
 
-// PerClient limits the connections that each client has to l; 0 means no limit.
+// PerClient limits the connections that each client has to l. It calls limit for each
+// new connection; 0 means no limit.
 // Each connection takes a place in places. warn has the parameters of
 // Logger.Warn.
-func PerClient(l net.Listener, limit int, places chan struct{}, warn func(msg string, args ...any)) net.Listener {
+func PerClient(l net.Listener, limit func() int, places chan struct{}, warn func(msg string, args ...any)) net.Listener {
 	return &perClient{Listener: l, limit: limit, places: places, warn: warn, open: map[string]int{}}
 }
 
@@ -45,7 +46,7 @@ func (p *perClient) Accept() (net.Conn, error) {
 			turnAway(c, tooManyOfOne)
 			if times := p.told.Count(); times > 0 { // few clients show what they are answered
 				p.warn("agent: an HTTP connection was closed because its client has too many",
-					"client", host, "bound", p.limit, "times", times, "raise", "limits.http_max_conns_per_client")
+					"client", host, "bound", p.limit(), "times", times, "raise", "limits.http_max_conns_per_client")
 			}
 			continue
 		}
@@ -86,7 +87,7 @@ func turnAway(c net.Conn, answer string) {
 func (p *perClient) take(host string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.limit > 0 && p.open[host] >= p.limit {
+	if limit := p.limit(); limit > 0 && p.open[host] >= limit {
 		return false
 	}
 	p.open[host]++

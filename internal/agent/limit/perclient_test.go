@@ -51,7 +51,7 @@ func TestAClientAboveItsLimitIsRefusedAndLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var warnings []string
 		d := make(dials)
-		l := PerClient(d, 2, make(chan struct{}, 100), func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
+		l := PerClient(d, func() int { return 2 }, make(chan struct{}, 100), func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
 		accepted := make(chan net.Conn, 100)
 		go func() {
 			for {
@@ -97,9 +97,9 @@ func TestAClientAboveItsLimitIsRefusedAndLogged(t *testing.T) {
 func TestTheConnectionsOfAllClientsAreLimited(t *testing.T) {
 	var warnings []string
 	d, places := make(dials, 10), make(chan struct{}, 3)
-	first := PerClient(d, 0, places, func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
+	first := PerClient(d, func() int { return 0 }, places, func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
 	other := make(dials, 10)
-	second := PerClient(other, 0, places, nil)
+	second := PerClient(other, func() int { return 0 }, places, nil)
 	closed, heard := 0, new(strings.Builder)
 	accept := func(l net.Listener, to dials, host string) net.Conn {
 		to <- from{host: host, closed: &closed, heard: heard}
@@ -140,7 +140,7 @@ func TestConnectionsLeaveFilesToTheAgent(t *testing.T) {
 func TestABlockingQueryHoldsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := make(dials)
-		l := PerClient(d, 1, make(chan struct{}, 100), func(string, ...any) {})
+		l := PerClient(d, func() int { return 1 }, make(chan struct{}, 100), func(string, ...any) {})
 		store := apitest.NewStore()
 		store.Put("a", "x")
 		h := api.New(api.Config{Store: store, Agent: &apitest.Agent{}})

@@ -33,8 +33,8 @@ func (s *Source) get(ctx context.Context, path string, q url.Values, into any) e
 		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: http.Header{}, Body: http.NoBody,
 	}).WithContext(own)
 	access.From(ctx).AddTo(r.Header)
-	if s.cfg.MaxAge > 0 && q.Has("cached") {
-		r.Header.Set("Cache-Control", "max-age="+strconv.Itoa(int(max(s.cfg.MaxAge/time.Second, 1))))
+	if maxAge := s.cfg.Load().MaxAge; maxAge > 0 && q.Has("cached") {
+		r.Header.Set("Cache-Control", "max-age="+strconv.Itoa(int(max(maxAge/time.Second, 1))))
 	}
 	a := &answer{header: http.Header{}, status: http.StatusOK}
 	s.api.ServeHTTP(a, r)

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"praetor/api"
@@ -32,7 +33,7 @@ type Config struct {
 // A Source answers questions about all datacenters. It is a dns.Source.
 type Source struct {
 	dns.Source // answers about the own datacenter
-	cfg        Config
+	cfg        atomic.Pointer[Config]
 	api        http.Handler
 	places     places
 	silent     sync.Map // when a datacenter last failed to answer in its time, by name
@@ -41,15 +42,20 @@ type Source struct {
 // New returns a Source that asks own about the agent's own datacenter. About others
 // it asks the agent's HTTP API.
 func New(cfg Config, own dns.Source, api http.Handler) *Source {
-	return &Source{Source: own, cfg: cfg, api: api}
+	s := &Source{Source: own, api: api}
+	s.Configure(cfg)
+	return s
 }
 
+// Configure replaces the configuration. It is safe to call during lookups.
+func (s *Source) Configure(cfg Config) { s.cfg.Store(&cfg) }
+
 // isOwn reports whether dc is the agent's own datacenter.
-func (s *Source) isOwn(dc string) bool { return strings.EqualFold(dc, s.cfg.Datacenter) }
+func (s *Source) isOwn(dc string) bool { return strings.EqualFold(dc, s.cfg.Load().Datacenter) }
 
 // bounded returns the context for a lookup in the agent's own datacenter.
 func (s *Source) bounded(ctx context.Context) context.Context {
-	return state.WithMaxStale(ctx, s.cfg.MaxStale)
+	return state.WithMaxStale(ctx, s.cfg.Load().MaxStale)
 }
 
 // ByAddress returns the nodes and services with that address.
@@ -127,8 +133,8 @@ func (s *Source) ask(ctx context.Context, dc, path string, answer any) error {
 		return errBusy
 	}
 	defer leave()
-	q := remoteRead(dc, s.cfg.MaxStale)
-	if s.cfg.Cache {
+	q := remoteRead(dc, s.cfg.Load().MaxStale)
+	if s.cfg.Load().Cache {
 		q.Set("cached", "")
 	}
 	if err := s.get(ctx, path, q, answer); err != nil {

@@ -144,6 +144,11 @@ func (r *Registry) Redefine(ctx context.Context, node catalog.Node, services []l
 	})
 }
 
+// SetDiscardOutput sets whether the output of checks is kept out of the catalog.
+func (r *Registry) SetDiscardOutput(ctx context.Context, discard bool) error {
+	return r.loop.Call(ctx, func(now time.Duration) { r.state.SetDiscardOutput(now, discard) })
+}
+
 // SetClusterSize sets the number of agents. In a large cluster, each agent
 // compares itself with the catalog less often.
 func (r *Registry) SetClusterSize(n int) {

@@ -92,6 +92,15 @@ func (s *State) settle(now time.Duration, c *check, status, output string) {
 	s.indexCheck(c)
 }
 
+// SetDiscardOutput changes Config.DiscardOutput. A full sync then corrects the outputs
+// in the catalog.
+func (s *State) SetDiscardOutput(now time.Duration, discard bool) {
+	if s.cfg.DiscardOutput != discard {
+		s.cfg.DiscardOutput = discard
+		s.SyncSoon(now, 0)
+	}
+}
+
 // tellStatus reports a change of a check's status to the driver.
 func (s *State) tellStatus(c *check, status string) {
 	kind := Failing

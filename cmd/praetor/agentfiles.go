@@ -1,0 +1,166 @@
+package main
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"praetor/internal/agent/config"
+)
+
+// pollFilesEvery is the polling interval of auto_reload_config. A change must also be
+// this old, so that a certificate and its key are read together.
+const pollFilesEvery = time.Second
+
+// configFiles loads an agent's configuration, and detects when a load would read
+// something else than the last one did. It compares contents, because a swapped
+// symbolic link or a copy can keep the modification time.
+type configFiles struct {
+	args []string // of the agent command
+
+	mu     sync.Mutex
+	loaded fileDigests // what the last load read, whether or not it succeeded
+	polled fileDigests // what the last poll found
+	tls    config.TLS  // in force; a reload may have rejected that of the last load
+}
+
+// A fileInput is something that a load or a TLS reload reads.
+type fileInput struct {
+	path string
+	kind inputKind
+}
+
+type inputKind int
+
+const (
+	fileContent inputKind = iota
+	dirListing            // the names of the configuration files in a directory
+	treeContent           // all files below a directory
+)
+
+type (
+	fileDigest  [sha256.Size]byte
+	fileDigests map[fileInput]fileDigest
+)
+
+// digestOf includes whether the read failed, so that a repaired permission is a change.
+func digestOf(content []byte, err error) fileDigest {
+	if err != nil {
+		return fileDigest{}
+	}
+	return sha256.Sum256(content)
+}
+
+// load loads the configuration and records what it has read.
+func (f *configFiles) load() (*config.Config, []string, error) {
+	read, env := fileDigests{}, config.OS()
+	env.ReadFile = func(name string) ([]byte, error) {
+		b, err := config.OS().ReadFile(name)
+		if !isSpecialFile(name) {
+			read[fileInput{name, fileContent}] = digestOf(b, err)
+		}
+		return b, err
+	}
+	env.ReadDir = func(name string) ([]string, error) {
+		names, err := config.OS().ReadDir(name)
+		read[fileInput{name, dirListing}] = listingDigest(names, err)
+		return names, err
+	}
+	cfg, warnings, err := config.Load(f.args, env)
+	f.mu.Lock()
+	ports := []config.TLSPort{f.tls.RPC, f.tls.HTTPS}
+	f.mu.Unlock()
+	if err == nil {
+		ports = append(ports, cfg.TLS.RPC, cfg.TLS.HTTPS)
+	}
+	// The agent reads these files later. A change in between causes one more reload.
+	for _, p := range ports {
+		for _, in := range []fileInput{{p.CAFile, fileContent}, {p.CertFile, fileContent}, {p.KeyFile, fileContent}, {p.CAPath, treeContent}} {
+			if in.path != "" {
+				read[in] = in.digest()
+			}
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.loaded, f.polled = read, nil
+	return cfg, warnings, err
+}
+
+// inForce records the TLS settings that the agent uses.
+func (f *configFiles) inForce(t config.TLS) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.tls = t
+}
+
+// settledChange polls the files. It reports whether they differ from the last load and
+// are the same as at the previous poll. A failed load is therefore repeated only after
+// another change.
+func (f *configFiles) settledChange() bool {
+	f.mu.Lock()
+	loaded := f.loaded
+	f.mu.Unlock()
+	now, changed := fileDigests{}, false
+	for in, was := range loaded {
+		now[in] = in.digest()
+		if now[in] == was {
+			continue
+		}
+		changed = true
+		if in.kind == dirListing { // a new file must settle too
+			names, _ := config.OS().ReadDir(in.path)
+			for _, name := range configNames(names) {
+				added := fileInput{filepath.Join(in.path, name), fileContent}
+				now[added] = added.digest()
+			}
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	settled := maps.Equal(now, f.polled)
+	f.polled = now
+	return changed && settled
+}
+
+// digest reads the input.
+func (in fileInput) digest() fileDigest {
+	switch {
+	case in.kind == dirListing:
+		return listingDigest(config.OS().ReadDir(in.path))
+	case in.kind == treeContent:
+		var all []byte
+		err := filepath.WalkDir(in.path+string(filepath.Separator), func(name string, _ fs.DirEntry, err error) error {
+			all = fmt.Appendf(all, "%q %x", name, fileInput{name, fileContent}.digest())
+			return err
+		})
+		return digestOf(all, err)
+	case isSpecialFile(in.path):
+		return fileDigest{}
+	}
+	return digestOf(config.OS().ReadFile(in.path))
+}
+
+// isSpecialFile reports whether a path is a directory, a pipe or a device. Reading a
+// pipe could block forever.
+func isSpecialFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && !info.Mode().IsRegular()
+}
+
+func listingDigest(names []string, err error) fileDigest {
+	return digestOf(fmt.Appendf(nil, "%q", configNames(names)), err)
+}
+
+// configNames leaves out the names that a load ignores, such as an editor's backups.
+func configNames(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return filepath.Ext(name) != ".json" && filepath.Ext(name) != ".hcl"
+	})
+}

@@ -1,0 +1,220 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/miekg/dns"
+
+	"praetor/api"
+)
+
+// putFile writes a file into dir and returns its path.
+func putFile(t *testing.T, dir, name, text string) string {
+	t.Helper()
+	path := filepath.Join(dir, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// awaitText waits until the response to GET path contains want.
+func (p *process) awaitText(path, want string) {
+	p.t.Helper()
+	eventually(p.t, func() string {
+		if a, err := p.do("GET", path, ""); err != nil || !strings.Contains(a.body, want) {
+			return fmt.Sprintf("GET %s: %q, %v; want %q", path, a.body, err, want)
+		}
+		return ""
+	})
+}
+
+func TestReloadAppliesWhatConsulReloads(t *testing.T) {
+	dir := t.TempDir()
+	const check = `check { id = "c", name = "c", ttl = "1h" }` + "\n"
+	putFile(t, dir, "a.hcl", check)
+	p := alone(t, "-node=n1", "-config-dir="+dir)
+	p.must(200, "PUT", "/v1/agent/check/pass/c?note=chatter", "")
+	p.awaitText("/v1/health/node/n1", "chatter")
+
+	putFile(t, dir, "a.hcl", check+fmt.Sprintf(`
+		dns_config { node_ttl = "70s" }
+		recursors = ["%s:5353"]
+		enable_debug = true
+		discard_check_output = true
+		raft_snapshot_threshold = 1
+		raft_snapshot_interval = "1ms"
+		performance { raft_multiplier = 2 }
+		domain = "other"
+		limits { kv_max_value_size = 100 }`, p.ip))
+	_, stderr, code := cli(t, "reload", "-http-addr="+p.ip+":8500")
+	if want := "Warning: these changed keys need a restart: domain, limits.kv_max_value_size\n"; code != 0 || stderr != want {
+		t.Errorf("reload: exit %d, %q, want %q", code, stderr, want)
+	}
+	if r := p.dig("n1.node.consul", dns.TypeA); len(r.Answer) == 0 || r.Answer[0].Header().Ttl != 70 || !r.RecursionAvailable {
+		t.Errorf("DNS has the old settings: %v", r)
+	}
+	p.must(200, "GET", "/debug/pprof/cmdline", "")
+	p.awaitText("/v1/agent/self", `"RaftElectionTimeout":"500ms"`)
+	eventually(t, func() string {
+		if strings.Contains(p.must(200, "GET", "/v1/health/node/n1", "").body, "chatter") {
+			return "the catalog still has the check's output"
+		}
+		if found, _ := filepath.Glob(filepath.Join(p.option("-data-dir"), "raft", "*.snap")); len(found) == 0 {
+			return "there is no snapshot"
+		}
+		return ""
+	})
+
+	putFile(t, dir, "a.hcl", `limits { request_limits { mode = "enforcing", write_rate = 0.001 } }`)
+	p.must(200, "PUT", "/v1/agent/reload", "")
+	p.must(200, "PUT", "/v1/kv/a", "")
+	p.must(429, "PUT", "/v1/kv/a", "")
+}
+
+func TestReloadKeepsUnchangedWatches(t *testing.T) {
+	got := make(chan string, 100)
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		b, _ := io.ReadAll(r.Body)
+		got <- string(b)
+	}))
+	defer hook.Close()
+	dir := t.TempDir()
+	putFile(t, dir, "a.hcl", fmt.Sprintf(`watches = [{ type = "event", http_handler_config { path = %q } }]`, hook.URL))
+	p := alone(t, "-config-dir="+dir)
+	p.must(200, "PUT", "/v1/event/fire/first", "")
+	for !strings.Contains(<-got, "first") {
+	}
+	putFile(t, dir, "b.hcl", `watches = [{ type = "nodes", handler = ["true"] }, { type = "services", args = "true" }]`)
+	p.must(200, "PUT", "/v1/agent/reload", "")
+	p.must(200, "PUT", "/v1/event/fire/second", "")
+	if body := <-got; strings.Contains(body, "first") {
+		t.Errorf("the watch got an old event again: %s", body)
+	}
+}
+
+func TestAWatchNeedsAllItsTags(t *testing.T) {
+	dir := t.TempDir()
+	seen := filepath.Join(dir, "seen")
+	p := alone(t, "-config-file="+putFile(t, dir, "a.hcl", fmt.Sprintf(`
+		services = [
+			{ name = "db", id = "other1", tags = ["a"] }, { name = "db", id = "other2", tags = ["b"] },
+			{ name = "db", id = "wanted", tags = ["a", "b"] },
+		]
+		watches = [{ type = "service", service = "db", tag = ["a", "b"], handler = "cat >> %s" }]`, seen)))
+	for _, id := range []string{"other1", "other2", "wanted"} {
+		p.awaitText("/v1/health/service/db", id)
+	}
+	var b []byte
+	eventually(t, func() string {
+		if b, _ = os.ReadFile(seen); !strings.Contains(string(b), "wanted") {
+			return "the handler has not run"
+		}
+		return ""
+	})
+	out, _, _ := cli(t, "watch", "-http-addr="+p.ip+":8500", "-type=service", "-service=db", "-tag=a", "-tag=b")
+	if !strings.Contains(out, "wanted") || strings.Contains(out+string(b), "other") {
+		t.Errorf("the command got %s\nthe handler got %s", out, b)
+	}
+}
+
+func TestTheAutopilotBlockIsOnlyTheInitialConfiguration(t *testing.T) {
+	const path = "/v1/operator/autopilot/configuration"
+	p := alone(t, "-hcl=autopilot { min_quorum = 3, cleanup_dead_servers = false }")
+	p.awaitText(path, `"MinQuorum":3`)
+	if c := get[api.AutopilotConfiguration](p, path); c.CleanupDeadServers || c.MaxTrailingLogs != 250 {
+		t.Errorf("got %+v", c)
+	}
+	p.must(200, "PUT", path, `{"MinQuorum": 5}`)
+	p.again(func() {})
+	p.ready().must(200, "PUT", "/v1/kv/a", "")
+	if c := get[api.AutopilotConfiguration](p, path); c.MinQuorum != 5 {
+		t.Errorf("after a restart: %+v", c)
+	}
+}
+
+func TestAutoReloadAppliesChangedFiles(t *testing.T) {
+	dir := t.TempDir()
+	p := alone(t, "-auto-reload-config", "-config-dir="+dir)
+	putFile(t, dir, "web.hcl", `service { name = "web" }`)
+	p.awaitText("/v1/agent/services", "web")
+}
+
+func TestConfigFilesReportSettledChanges(t *testing.T) {
+	dir := t.TempDir()
+	tls := fmt.Sprintf(`tls { defaults { cert_file = "%[1]s/cert", key_file = "%[1]s/key", ca_path = "%[1]s/cas" } }`, dir)
+	putFile(t, dir, "a.hcl", tls)
+	f := &configFiles{args: []string{"-dev", "-config-dir=" + dir}}
+	f.load()
+	for i, step := range []struct {
+		file, text string // written before the poll
+		want       bool
+	}{
+		{}, {},
+		{file: "a.hcl", text: tls}, {}, // the same content
+		{file: "a.hcl~", text: "x"}, {},
+		{file: "cert", text: "1"}, {file: "key", text: "1"}, {want: true}, {}, {},
+		{file: "cas/one.pem", text: "1"}, {want: true},
+		{file: "b.hcl", text: "serv"}, {file: "b.hcl", text: "service {"}, {want: true},
+		{}, {}, // the failed load is not repeated
+		{file: "b.hcl", text: `service { name = "web" }`}, {want: true}, {}, {},
+	} {
+		if step.file != "" {
+			putFile(t, dir, step.file, step.text)
+		}
+		if got := f.settledChange(); got != step.want {
+			t.Fatalf("step %d: a settled change is %v, want %v", i, got, step.want)
+		}
+		if step.want {
+			f.load()
+		}
+	}
+}
+
+func TestValidatePredictsTheStart(t *testing.T) {
+	const key = `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="`
+	ca := t.TempDir()
+	t.Chdir(ca)
+	if _, stderr, code := cli(t, "tls", "ca", "create"); code != 0 {
+		t.Fatal(stderr)
+	}
+	const auto = `auto_encrypt { tls = true }, tls { defaults { ca_file = "consul-agent-ca.pem", verify_outgoing = true } }`
+	for _, c := range []struct {
+		text, stored string // the configuration, and a corrupt file in the data directory
+		code         int
+		want         string
+	}{
+		{text: auto, code: 1, want: "needs a gossip key"},
+		{text: auto + "\n" + key},
+		{text: "server = true\nacl { enabled = false }\n" + key},
+		{text: `ports { https = 8501 }, cert_file = "no.pem", key_file = "no.key"`, code: 1, want: "no.pem"},
+		{text: `log_file = "consul-agent-ca.pem/log"`, code: 1, want: "log file"},
+		{text: `addresses { http = "unix://` + ca + `/consul-agent-ca.pem" }`, code: 1, want: "no socket"},
+		{stored: "node-id", code: 1, want: "not a UUID"},
+		{stored: "serf/local.keyring", code: 1, want: "keyring"},
+		{text: "server = true", stored: "raft/raft.db", code: 1, want: "Consul server"},
+		{text: `watches = [{ type = "checks", service = "a", state = "critical", args = ["true"] }]`, want: "not both"},
+	} {
+		data := t.TempDir()
+		if c.stored != "" {
+			putFile(t, data, c.stored, "corrupt")
+		}
+		file := putFile(t, t.TempDir(), "a.hcl", fmt.Sprintf("data_dir = %q\n%s", data, c.text))
+		if _, said, code := cli(t, "validate", file); code != c.code || !strings.Contains(said, c.want) {
+			t.Errorf("%+v: exit %d, %s", c, code, said)
+		}
+		if left, _ := os.ReadDir(data); c.stored == "" && len(left) > 0 {
+			t.Errorf("%+v: validate wrote %v", c, left)
+		}
+	}
+}

@@ -1,0 +1,33 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"praetor/internal/state"
+)
+
+// initAutopilot stores the autopilot block when this server leads a cluster that has
+// no autopilot configuration, and returns once the cluster has one. Check-and-set
+// with index 0 keeps it from overwriting what an operator sets at the same time.
+func (a *Agent) initAutopilot(ctx context.Context) {
+	initial := a.cfg.Autopilot.Stored()
+	for {
+		if stored := a.driver.View().Autopilot; stored.ModifyIndex > 0 {
+			if stored.Config != initial {
+				a.log.Info("autopilot: the cluster's stored configuration overrides the autopilot block; change it with 'praetor operator autopilot set-config'")
+			}
+			return
+		}
+		if a.driver.server.Status().Leading {
+			if _, err := a.driver.Write(ctx, state.CASAutopilotCommand(initial, 0)); err != nil {
+				a.log.Debug("autopilot: cannot store the initial configuration yet", "error", err)
+			}
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return
+		}
+	}
+}

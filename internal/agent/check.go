@@ -1,0 +1,89 @@
+package agent
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"praetor/internal/agent/config"
+	"praetor/internal/agent/gossip"
+	"praetor/internal/network"
+)
+
+// prepare is the part of the start that precedes the ports: it reads the agent's
+// identity, keys, certificates and tokens. Start and Check share it, so every reason
+// to reject a configuration belongs here or in package config.
+func (a *Agent) prepare() (err error) {
+	if a.id, err = a.data.nodeID(a.cfg.Node.ID, a.cfg.Server.Enabled, a.opts.Rand); err != nil {
+		return err
+	}
+	if a.guard, err = gossip.NewGuard(a.encryption(a.cfg.Node.Datacenter, gossip.RingLAN), a.log); err != nil {
+		return err
+	}
+	if a.trust, err = a.newTrust(); err != nil {
+		return err
+	}
+	if a.data != nil && a.cfg.Server.Enabled {
+		if err = a.data.refuseConsulLog(); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(a.readGuarded(), a.readPeerSettings(), a.loadTokens(), a.checkPorts(), a.checkDNS(a.cfg.DNS), a.checkSockets())
+}
+
+// checkSockets returns the errors of the unix sockets that show without listening.
+func (a *Agent) checkSockets() error {
+	for _, path := range a.cfg.Sockets.HTTP {
+		_, _, err := socketOwner(a.cfg.Sockets)
+		if info, failed := os.Lstat(path); failed == nil && info.Mode().Type() != fs.ModeSocket {
+			err = errNoSocket
+		}
+		if err != nil {
+			return fmt.Errorf("listen for HTTP on unix://%s: %w", path, err)
+		}
+	}
+	return nil
+}
+
+// Check returns the error with which Start would reject cfg, and logs the same
+// warnings. It opens no port, takes no lock and writes nothing, so an agent may be
+// running with the same data directory. It does not open the Raft log.
+func Check(cfg *config.Config, log *slog.Logger) (err error) {
+	a := &Agent{cfg: cfg, log: log, opts: Options{Network: network.System}}
+	if dir := cfg.Storage.Dir; !cfg.Storage.Memory && dir != config.UnknownDir {
+		switch a.data, err = inspectDataDir(dir); {
+		case errors.Is(err, fs.ErrPermission): // the agent may run as another user
+			log.Warn("agent: the data directory was not checked, and an agent would not start as this user", "error", err)
+		case err != nil:
+			return fmt.Errorf("data directory: %w", err)
+		}
+	}
+	for _, path := range cfg.Sockets.HTTP {
+		if _, err := os.Stat(filepath.Dir(path)); err != nil { // a service manager may create it
+			log.Warn("agent: the directory of a unix socket must exist when the agent starts", "error", err)
+		}
+	}
+	if err = a.prepare(); err == nil && cfg.Server.Enabled && cfg.Ports.SerfWAN > 0 {
+		_, err = a.guard.NewTwin(a.encryption(labelWAN, gossip.RingWAN), log)
+	}
+	return err
+}
+
+// inspectDataDir opens a data directory for reading. It need not exist.
+func inspectDataDir(path string) (*dataDir, error) {
+	if info, err := os.Stat(path); err == nil && !info.IsDir() {
+		return nil, &fs.PathError{Op: "mkdir", Path: path, Err: syscall.ENOTDIR}
+	}
+	f, err := os.Open(filepath.Join(path, "lock"))
+	if err == nil {
+		f.Close()
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return &dataDir{path: path, readOnly: true}, nil
+}
