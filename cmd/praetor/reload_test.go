@@ -70,7 +70,8 @@ func TestReloadAppliesWhatConsulReloads(t *testing.T) {
 		if strings.Contains(p.must(200, "GET", "/v1/health/node/n1", "").body, "chatter") {
 			return "the catalog still has the check's output"
 		}
-		if found, _ := filepath.Glob(filepath.Join(p.option("-data-dir"), "raft", "*.snap")); len(found) == 0 {
+		p.must(200, "PUT", "/v1/kv/a", "") // a server considers a snapshot when it applies an entry
+		if found, _ := filepath.Glob(filepath.Join(p.option("data-dir"), "raft", "*.snap")); len(found) == 0 {
 			return "there is no snapshot"
 		}
 		return ""

@@ -146,7 +146,7 @@ func (r *Registry) Redefine(ctx context.Context, node catalog.Node, services []l
 
 // SetDiscardOutput sets whether the output of checks is kept out of the catalog.
 func (r *Registry) SetDiscardOutput(ctx context.Context, discard bool) error {
-	return r.loop.Call(ctx, func(now time.Duration) { r.state.SetDiscardOutput(now, discard) })
+	return r.loop.Call(ctx, func(time.Duration) { r.state.SetDiscardOutput(discard) })
 }
 
 // SetClusterSize sets the number of agents. In a large cluster, each agent

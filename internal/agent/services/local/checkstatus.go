@@ -92,12 +92,18 @@ func (s *State) settle(now time.Duration, c *check, status, output string) {
 	s.indexCheck(c)
 }
 
-// SetDiscardOutput changes Config.DiscardOutput. A full sync then corrects the outputs
-// in the catalog.
-func (s *State) SetDiscardOutput(now time.Duration, discard bool) {
-	if s.cfg.DiscardOutput != discard {
-		s.cfg.DiscardOutput = discard
-		s.SyncSoon(now, 0)
+// SetDiscardOutput changes Config.DiscardOutput. The checks that have an output are
+// sent to the catalog again.
+func (s *State) SetDiscardOutput(discard bool) {
+	if s.cfg.DiscardOutput == discard {
+		return
+	}
+	s.cfg.DiscardOutput = discard
+	for _, id := range sortedKeys(s.checks) {
+		if c := s.checks[id]; !c.gone && c.output != "" {
+			c.change()
+			s.indexCheck(c)
+		}
 	}
 }
 
