@@ -70,7 +70,7 @@ func TestReloadAppliesWhatConsulReloads(t *testing.T) {
 		if strings.Contains(p.must(200, "GET", "/v1/health/node/n1", "").body, "chatter") {
 			return "the catalog still has the check's output"
 		}
-		p.must(200, "PUT", "/v1/kv/a", "") // a server considers a snapshot when it applies an entry
+		p.must(200, "PUT", "/v1/kv/a", "") // an idle server takes no snapshot
 		if found, _ := filepath.Glob(filepath.Join(p.option("data-dir"), "raft", "*.snap")); len(found) == 0 {
 			return "there is no snapshot"
 		}
@@ -149,6 +149,40 @@ func TestAutoReloadAppliesChangedFiles(t *testing.T) {
 	p := alone(t, "-auto-reload-config", "-config-dir="+dir)
 	putFile(t, dir, "web.hcl", `service { name = "web" }`)
 	p.awaitText("/v1/agent/services", "web")
+}
+
+func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
+	t.Chdir(t.TempDir())
+	dir := t.TempDir()
+	issue := func(n int, days string) {
+		t.Helper()
+		if _, stderr, code := cli(t, "tls", "cert", "create", "-server", "-days="+days); code != 0 {
+			t.Fatal(stderr)
+		}
+		for from, to := range map[string]string{".pem": "cert", "-key.pem": "key"} {
+			b, err := os.ReadFile(fmt.Sprintf("dc1-server-consul-%d%s", n, from))
+			if err != nil {
+				t.Fatal(err)
+			}
+			putFile(t, dir, to, string(b))
+		}
+	}
+	cli(t, "tls", "ca", "create")
+	issue(0, "1")
+	files := fmt.Sprintf(`ca_file = "consul-agent-ca.pem", cert_file = "%[1]s/cert", key_file = "%[1]s/key", auto_reload_config = true`, dir)
+	putFile(t, dir, "a.hcl", files+", verify_incoming = true")
+	p := alone(t, "-config-dir="+dir)
+	putFile(t, dir, "a.hcl", files)
+	issue(1, "100")
+	eventually(t, func() string {
+		if left := p.gauge("consul.agent.tls.cert.expiry"); left < 50*24*3600 {
+			return fmt.Sprintf("the certificate expires in %v s", left)
+		}
+		return ""
+	})
+	if p.gauge("consul.server.port_open") != 0 {
+		t.Error("an automatic reload has turned verify_incoming off")
+	}
 }
 
 func TestConfigFilesReportSettledChanges(t *testing.T) {

@@ -51,6 +51,12 @@ type Options struct {
 	LogDisk LogDisk         // holds a server's Raft log
 }
 
+func (opts *Options) fill() {
+	if opts.Network == nil {
+		opts.Network = network.System
+	}
+}
+
 // Agent is one running agent. Start starts it, and Stop stops it.
 type Agent struct {
 	cfg        *config.Config // as of the start; see current
@@ -98,9 +104,7 @@ type Agent struct {
 // everything, and the error says what is wrong and what to do.
 func Start(opts Options) (_ *Agent, err error) {
 	tuneCollector()
-	if opts.Network == nil {
-		opts.Network = network.System
-	}
+	opts.fill()
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a := &Agent{
 		cfg: opts.Config, opts: opts, logStream: new(telemetry.LogStream), cancel: cancel,

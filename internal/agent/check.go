@@ -12,7 +12,6 @@ import (
 
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/gossip"
-	"praetor/internal/network"
 )
 
 // prepare is the part of the start that precedes the ports: it reads the agent's
@@ -54,7 +53,8 @@ func (a *Agent) checkSockets() error {
 // warnings. It opens no port, takes no lock and writes nothing, so an agent may be
 // running with the same data directory. It does not open the Raft log.
 func Check(cfg *config.Config, log *slog.Logger) (err error) {
-	a := &Agent{cfg: cfg, log: log, opts: Options{Network: network.System}}
+	a := &Agent{cfg: cfg, log: log}
+	a.opts.fill()
 	if dir := cfg.Storage.Dir; !cfg.Storage.Memory && dir != config.UnknownDir {
 		switch a.data, err = inspectDataDir(dir); {
 		case errors.Is(err, fs.ErrPermission): // the agent may run as another user
