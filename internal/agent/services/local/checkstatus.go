@@ -92,6 +92,21 @@ func (s *State) settle(now time.Duration, c *check, status, output string) {
 	s.indexCheck(c)
 }
 
+// SetDiscardOutput changes Config.DiscardOutput. The checks that have an output are
+// sent to the catalog again.
+func (s *State) SetDiscardOutput(discard bool) {
+	if s.cfg.DiscardOutput == discard {
+		return
+	}
+	s.cfg.DiscardOutput = discard
+	for _, id := range sortedKeys(s.checks) {
+		if c := s.checks[id]; !c.gone && c.output != "" {
+			c.change()
+			s.indexCheck(c)
+		}
+	}
+}
+
 // tellStatus reports a change of a check's status to the driver.
 func (s *State) tellStatus(c *check, status string) {
 	kind := Failing
