@@ -152,6 +152,7 @@ func TestAutoReloadAppliesChangedFiles(t *testing.T) {
 }
 
 func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
+	program(t) // build it while the working directory is in the module
 	t.Chdir(t.TempDir())
 	dir := t.TempDir()
 	issue := func(n int, days string) {
@@ -170,17 +171,26 @@ func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
 	cli(t, "tls", "ca", "create")
 	issue(0, "1")
 	files := fmt.Sprintf(`ca_file = "consul-agent-ca.pem", cert_file = "%[1]s/cert", key_file = "%[1]s/key", auto_reload_config = true`, dir)
-	putFile(t, dir, "a.hcl", files+", verify_incoming = true")
+	putFile(t, dir, "a.hcl", files+"\nverify_incoming = true")
 	p := alone(t, "-config-dir="+dir)
+	gauge := func(name string) float64 {
+		for _, g := range get[api.Metrics](p, "/v1/agent/metrics").Gauges {
+			if g.Name == name {
+				return g.Value
+			}
+		}
+		t.Fatalf("there is no gauge %s", name)
+		return 0
+	}
 	putFile(t, dir, "a.hcl", files)
 	issue(1, "100")
 	eventually(t, func() string {
-		if left := p.gauge("consul.agent.tls.cert.expiry"); left < 50*24*3600 {
+		if left := gauge("consul.agent.tls.cert.expiry"); left < 50*24*3600 {
 			return fmt.Sprintf("the certificate expires in %v s", left)
 		}
 		return ""
 	})
-	if p.gauge("consul.server.port_open") != 0 {
+	if gauge("consul.server.port_open") != 0 {
 		t.Error("an automatic reload has turned verify_incoming off")
 	}
 }
@@ -219,6 +229,7 @@ func TestConfigFilesReportSettledChanges(t *testing.T) {
 func TestValidatePredictsTheStart(t *testing.T) {
 	const key = `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="`
 	ca := t.TempDir()
+	program(t) // build it while the working directory is in the module
 	t.Chdir(ca)
 	if _, stderr, code := cli(t, "tls", "ca", "create"); code != 0 {
 		t.Fatal(stderr)
