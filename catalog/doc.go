@@ -32,7 +32,7 @@
 //	views    ids        node ID                  -> node
 //	         addresses  address, node            -> node
 //	         hosts      address, node, ID        -> service
-//	         lanNodes   LAN address, node        -> node
+//	         reverse    LAN or WAN address, node -> node
 //	         instances  service, node, ID        -> Instance: all that health asks for
 //	         tags       service, tag             -> number of instances
 //	         statuses   status, node, check ID   -> Check

@@ -24,8 +24,8 @@ func (t *Txn) putNode(n *Node) {
 	if a := canonical(n.Address); a != "" {
 		t.addresses.Insert(radix.Key(a, node), node)
 	}
-	for _, a := range n.lanAddresses() {
-		t.lanNodes.Insert(radix.Key(a, node), node)
+	for _, a := range n.reverseKeys() {
+		t.reverse.Insert(radix.Key(a, node), node)
 	}
 	t.markNode(node, n)
 	t.stale = append(t.stale, instanceRef{node: node})
@@ -57,8 +57,8 @@ func (t *Txn) unindexNode(node string, n *Node) {
 	if a := canonical(n.Address); a != "" {
 		t.addresses.Delete(radix.Key(a, node))
 	}
-	for _, a := range n.lanAddresses() {
-		t.lanNodes.Delete(radix.Key(a, node))
+	for _, a := range n.reverseKeys() {
+		t.reverse.Delete(radix.Key(a, node))
 	}
 	t.markNode(node, n)
 }
@@ -83,7 +83,7 @@ func (t *Txn) putService(node string, s *Service) {
 		t.dropInstance(node, old)
 		replacesService.Hit()
 	}
-	for _, a := range s.lanAddresses() {
+	for _, a := range s.reverseKeys() {
 		t.hosts.Insert(radix.Key(a, node, s.ID), s.Service)
 	}
 	t.marks.mark(aboutNodeServices, node)
@@ -108,7 +108,7 @@ func (t *Txn) removeService(node, id string) {
 func (t *Txn) dropInstance(node string, s *Service) {
 	t.count(s, -1)
 	t.instances.Delete(radix.Key(fold(s.Service), node, s.ID))
-	for _, a := range s.lanAddresses() {
+	for _, a := range s.reverseKeys() {
 		t.hosts.Delete(radix.Key(a, node, s.ID))
 	}
 	t.marks.mark(aboutInstances, fold(s.Service))
@@ -247,6 +247,32 @@ func (n *Node) lanAddresses() []string {
 // lanAddresses returns the IP addresses that reverse lookups find the service by.
 func (s *Service) lanAddresses() []string {
 	return canonicalIPs(s.Address, s.TaggedAddresses["lan_ipv4"].Address, s.TaggedAddresses["lan_ipv6"].Address)
+}
+
+// wanPrefix marks the WAN addresses in the views for reverse lookups.
+const wanPrefix = "wan "
+
+// reverseKeys returns the node's addresses in the view for reverse lookups.
+func (n *Node) reverseKeys() []string {
+	tagged := n.TaggedAddresses
+	return withWAN(n.lanAddresses(), tagged["wan"], tagged["wan_ipv4"], tagged["wan_ipv6"])
+}
+
+// reverseKeys returns the service's addresses in the view for reverse lookups.
+func (s *Service) reverseKeys() []string {
+	tagged := s.TaggedAddresses
+	return withWAN(s.lanAddresses(), tagged["wan"].Address, tagged["wan_ipv4"].Address, tagged["wan_ipv6"].Address)
+}
+
+// withWAN appends the WAN addresses that are not LAN addresses too, each with wanPrefix.
+func withWAN(lan []string, wan ...string) []string {
+	keys := lan
+	for _, a := range canonicalIPs(wan...) {
+		if !slices.Contains(lan, a) {
+			keys = append(keys, wanPrefix+a)
+		}
+	}
+	return keys
 }
 
 // canonicalIPs returns the distinct IP addresses of a list, in canonical form.

@@ -44,7 +44,7 @@ type views struct {
 	ids       radix.Tree[string]    // folded node ID -> node
 	addresses radix.Tree[string]    // address, node -> node
 	hosts     radix.Tree[string]    // address, node, service ID -> service name
-	lanNodes  radix.Tree[string]    // LAN address, node -> node
+	reverse   radix.Tree[string]    // LAN or WAN address, node -> node
 	instances radix.Tree[*Instance] // folded service name, node, service ID
 	tags      radix.Tree[int]       // service name, tag -> number of instances; see tagKey
 	statuses  radix.Tree[*Check]    // status, node, check ID
@@ -65,7 +65,7 @@ func New() *State {
 			ids:       radix.New[string](),
 			addresses: radix.New[string](),
 			hosts:     radix.New[string](),
-			lanNodes:  radix.New[string](),
+			reverse:   radix.New[string](),
 			instances: radix.New[*Instance](),
 			tags:      radix.New[int](),
 			statuses:  radix.New[*Check](),
@@ -142,7 +142,7 @@ func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint6
 // to wait for a change, so it has no mark.
 func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 	var nodes []*Node
-	for _, node := range s.lanNodes.All(radix.Under(canonical(addr.String())), nil) {
+	for _, node := range s.reverse.All(radix.Under(canonical(addr.String())), nil) {
 		n, _ := s.nodes.Get(node, nil)
 		nodes = append(nodes, n)
 	}
@@ -159,6 +159,21 @@ func (s *State) ServicesByAddress(addr netip.Addr) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// ByWANAddress returns the nodes, and the sorted names of the services, that have
+// this IP address as wan, wan_ipv4 or wan_ipv6, but not as a LAN address.
+func (s *State) ByWANAddress(addr netip.Addr) (nodes []*Node, services []string) {
+	prefix := radix.Under(wanPrefix + canonical(addr.String()))
+	for _, node := range s.reverse.All(prefix, nil) {
+		n, _ := s.nodes.Get(node, nil)
+		nodes = append(nodes, n)
+	}
+	for _, name := range s.hosts.All(prefix, nil) {
+		services = append(services, name)
+	}
+	slices.Sort(services)
+	return nodes, slices.Compact(services)
 }
 
 // NodeServices returns a node and its services, sorted by ID. If there is no

@@ -52,7 +52,7 @@ type viewsTxn struct {
 	ids       radix.Txn[string]
 	addresses radix.Txn[string]
 	hosts     radix.Txn[string]
-	lanNodes  radix.Txn[string]
+	reverse   radix.Txn[string]
 	instances radix.Txn[*Instance]
 	tags      radix.Txn[int]
 	statuses  radix.Txn[*Check]
@@ -70,7 +70,7 @@ func (s *State) Txn() *Txn {
 			ids:       s.ids.Txn(),
 			addresses: s.addresses.Txn(),
 			hosts:     s.hosts.Txn(),
-			lanNodes:  s.lanNodes.Txn(),
+			reverse:   s.reverse.Txn(),
 			instances: s.instances.Txn(),
 			tags:      s.tags.Txn(),
 			statuses:  s.statuses.Txn(),
@@ -92,7 +92,7 @@ func (t *Txn) Commit() *State {
 			ids:       t.ids.Commit(),
 			addresses: t.addresses.Commit(),
 			hosts:     t.hosts.Commit(),
-			lanNodes:  t.lanNodes.Commit(),
+			reverse:   t.reverse.Commit(),
 			instances: t.instances.Commit(),
 			tags:      t.tags.Commit(),
 			statuses:  t.statuses.Commit(),

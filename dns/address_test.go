@@ -63,11 +63,8 @@ func (v viewer) endpoints(what string) (found []string) {
 		v.t.Errorf("%s: A and AAAA give %v, SRV gives %v", what, ips, all)
 	}
 	for _, ip := range all {
-		if v.dc != "dc2" {
-			break
-		}
 		reverse, _ := dns.ReverseAddr(ip)
-		if names := answerData(v.ask(reverse, dns.TypePTR)); len(names) != 1 || !slices.Contains(v.ips(names[0]), ip) {
+		if names := answerData(viewer{v.t, v.src, "dc2", false}.ask(reverse, dns.TypePTR)); len(names) != 1 || !slices.Contains(v.ips(names[0]), ip) {
 			v.t.Errorf("%s: the PTR of %s is %v, which does not lead back", what, ip, names)
 		}
 	}
@@ -132,6 +129,24 @@ func TestOtherDatacentersGetTheWANAddress(t *testing.T) {
 		})
 		if got := strings.Join(viewer{t, src, "dc1", true}.endpoints(want), " "); got != want {
 			t.Errorf("%v: got %s, want %s", tagged, got, want)
+		}
+	}
+}
+
+func TestPTRPrefersLANAddressesAndForgetsOldOnes(t *testing.T) {
+	node := func(name, lan, wan string) catalog.Registration {
+		return catalog.Registration{Node: catalog.Node{Node: name, Address: lan, TaggedAddresses: map[string]string{"wan": wan}}}
+	}
+	const shared = "198.51.100.5"
+	n1, n2 := node("n1", "10.1.0.1", shared), node("n2", "10.1.0.2", shared)
+	for want, regs := range map[string][]catalog.Registration{
+		"n1.node.dc2.consul. n2.node.dc2.consul.": {n1, n2},
+		"gateway.node.dc2.consul.":                {n1, n2, node("gateway", shared, shared)},
+		"n2.node.dc2.consul.":                     {n1, n2, node("n1", "10.1.0.1", "198.51.100.6")},
+	} {
+		r := viewer{t, catalogOf(t, regs...), "dc2", false}.ask("5.100.51.198.in-addr.arpa.", dns.TypePTR)
+		if got := strings.Join(answerData(r), " "); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

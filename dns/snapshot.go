@@ -52,7 +52,11 @@ func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holde
 		return Holders{}, err
 	}
 	state := s.State()
-	return Holders{state.NodesByLANAddress(ip), state.ServicesByAddress(ip)}, nil
+	h := Holders{state.NodesByLANAddress(ip), state.ServicesByAddress(ip)}
+	if len(h.Nodes)+len(h.Services) == 0 { // nodes behind a gateway share its address, but it names the gateway
+		h.Nodes, h.Services = state.ByWANAddress(ip)
+	}
+	return h, nil
 }
 
 // Query executes the prepared query with that name, or a template that matches it.
