@@ -172,7 +172,8 @@ func (s *State) SetNode(node catalog.Node) {
 
 // AddService adds a service instance with its checks, or changes an existing
 // one. An existing check keeps its status, and a TTL check gets a full TTL
-// again. Otherwise, registering the same definition twice changes nothing.
+// again, unless it comes from a file and is unchanged. Otherwise, registering
+// the same definition twice changes nothing.
 //
 // If replaceChecks is set, the service loses the checks that the definition
 // does not name.
@@ -330,14 +331,18 @@ func (s *State) putCheck(now time.Duration, def Check) {
 		}
 		s.checks[def.ID] = c
 	}
-	c.timers.expire = never
+	unchanged := known && reflect.DeepEqual(c.def, def)
 	// Registering a TTL check again restarts its TTL: some clients send no
 	// other heartbeat.
-	if def.Probe.Kind == KindTTL {
+	switch {
+	case def.Probe.Kind != KindTTL:
+		c.timers.expire = never
+	case unchanged && def.Source == FromFile: // a reload says nothing about the service's health
+	default:
 		c.timers.expire = now + def.Probe.TTL
 	}
 	s.setInitial(c, def.Probe.Kind == KindTTL && c.status != catalog.Critical && (!known || c.initial))
-	if !known || !reflect.DeepEqual(c.def, def) {
+	if !unchanged {
 		s.redefine(now, c, def, known)
 	}
 	if def.Probe.Kind == KindUnusable {
