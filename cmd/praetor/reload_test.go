@@ -83,6 +83,47 @@ func TestReloadAppliesWhatConsulReloads(t *testing.T) {
 	p.must(429, "PUT", "/v1/kv/a", "")
 }
 
+func TestReloadReportsUnusableDefinitions(t *testing.T) {
+	dir := t.TempDir()
+	p := alone(t, "-config-dir="+dir)
+	putFile(t, dir, "a.hcl", `service { name = "web" check { ttl = "-3s" } } check { name = "c" ttl = "1s" service_id = "gone" }`)
+	_, stderr, code := cli(t, "reload", "-http-addr="+p.ip+":8500")
+	if code != 0 || strings.Count(stderr, "Warning: a definition cannot be used: ") != 2 || !strings.Contains(stderr, "a.hcl:1: ") {
+		t.Errorf("reload: exit %d, %q, want two warnings", code, stderr)
+	}
+}
+
+func TestReloadChangesTheConnectionLimit(t *testing.T) {
+	dir := t.TempDir()
+	p := alone(t, "-config-dir="+dir)
+	// Each client has one connection, and keeps it open.
+	connect := func() *http.Client {
+		transport := &http.Transport{MaxConnsPerHost: 1}
+		t.Cleanup(transport.CloseIdleConnections)
+		return &http.Client{Transport: transport}
+	}
+	served := func(c *http.Client, method, path string) bool {
+		req, _ := http.NewRequest(method, "http://"+p.ip+":8500"+path, nil)
+		resp, err := c.Do(req)
+		if err != nil { // the 429 is lost if the connection closes before the request arrives
+			return false
+		}
+		defer resp.Body.Close()
+		io.Copy(io.Discard, resp.Body)
+		return resp.StatusCode == http.StatusOK
+	}
+	operator := connect()
+	for _, limit := range []int{1, 100, 1, 0} {
+		putFile(t, dir, "a.hcl", fmt.Sprintf("limits { http_max_conns_per_client = %d }", limit))
+		if !served(operator, "PUT", "/v1/agent/reload") {
+			t.Fatalf("limit %d: the reload failed on an open connection", limit)
+		}
+		if got := served(connect(), "GET", "/v1/status/leader"); got != (limit != 1) {
+			t.Errorf("limit %d: another connection is served: %v", limit, got)
+		}
+	}
+}
+
 func TestReloadKeepsUnchangedWatches(t *testing.T) {
 	got := make(chan string, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

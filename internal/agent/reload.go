@@ -10,6 +10,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/agent/config"
+	"praetor/internal/redact"
 )
 
 // catalogNode returns this node in the form that the catalog must hold.
@@ -80,7 +81,8 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 		a.log.Warn("agent: " + w)
 	}
 	a.reloaded.Store(merged)
-	if err := a.apply(ctx, merged); err != nil {
+	unusable, err := a.apply(ctx, merged)
+	if err != nil {
 		a.log.Error("agent: reload was applied only in part", "error", err)
 		return nil, err
 	}
@@ -91,12 +93,15 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 	if next.Autopilot != merged.Autopilot {
 		report = append(report, "autopilot is only the initial configuration: use 'praetor operator autopilot set-config'")
 	}
+	for _, err := range unusable {
+		report = append(report, "a definition cannot be used: "+redact.Text(err.Error()))
+	}
 	return report, nil
 }
 
 // apply passes the reloadable settings to the parts that keep a copy of them. One
 // part's error does not keep the others from getting theirs.
-func (a *Agent) apply(ctx context.Context, next *config.Config) error {
+func (a *Agent) apply(ctx context.Context, next *config.Config) (unusable []error, err error) {
 	errs := []error{a.tokens.Configure(next.ACL.Tokens)}
 	if a.driver != nil {
 		a.refreshTags(ctx)
@@ -111,11 +116,10 @@ func (a *Agent) apply(ctx context.Context, next *config.Config) error {
 	for _, s := range a.dns {
 		errs = append(errs, s.Configure(a.dnsConfig(next.DNS)))
 	}
-	errs = append(errs,
-		a.services.SetDiscardOutput(ctx, next.Checks.DiscardOutput),
-		a.services.Redefine(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks))
+	errs = append(errs, a.services.SetDiscardOutput(ctx, next.Checks.DiscardOutput))
+	unusable, err = a.services.Redefine(ctx, a.catalogNode(), next.Definitions.Services, next.Definitions.Checks)
 	if a.opts.Reloaded != nil {
 		a.opts.Reloaded(next)
 	}
-	return errors.Join(errs...)
+	return unusable, errors.Join(append(errs, err)...)
 }

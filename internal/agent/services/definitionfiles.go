@@ -25,11 +25,12 @@ const (
 	maintenanceFiles = "maintenance"
 )
 
-// define replaces the definitions that came from files. It logs those that
-// cannot be used, and uses the others.
-func (r *Registry) define(now time.Duration, services []local.Service, checks []local.Check) {
+// define replaces the definitions that came from files. It logs and returns those
+// that cannot be used, and uses the others.
+func (r *Registry) define(now time.Duration, services []local.Service, checks []local.Check) (unusable []error) {
 	before := r.services()
-	for _, err := range r.state.Replace(now, services, checks) {
+	unusable = r.state.Replace(now, services, checks)
+	for _, err := range unusable {
 		r.log.Error("agent: a definition from the configuration files cannot be used", "error", err)
 	}
 	stays := map[string]bool{}
@@ -49,6 +50,7 @@ func (r *Registry) define(now time.Duration, services []local.Service, checks []
 			r.forget(maintenanceFiles, service)
 		}
 	}
+	return unusable
 }
 
 // restoreServices registers the services again that were registered over HTTP.

@@ -136,12 +136,17 @@ func (r *Registry) Run(ctx context.Context) {
 func (r *Registry) Close() { r.runner.Close() }
 
 // Redefine replaces the definitions from the configuration files and the
-// metadata of the node.
-func (r *Registry) Redefine(ctx context.Context, node catalog.Node, services []local.Service, checks []local.Check) error {
-	return r.loop.Call(ctx, func(now time.Duration) {
+// metadata of the node. It returns one error for each definition that it cannot use.
+func (r *Registry) Redefine(ctx context.Context, node catalog.Node, services []local.Service, checks []local.Check) (unusable []error, err error) {
+	var found []error // after an error, the loop may still write it
+	err = r.loop.Call(ctx, func(now time.Duration) {
 		r.state.SetNode(node)
-		r.define(now, services, checks)
+		found = r.define(now, services, checks)
 	})
+	if err != nil {
+		return nil, err
+	}
+	return found, nil
 }
 
 // SetDiscardOutput sets whether the output of checks is kept out of the catalog.
