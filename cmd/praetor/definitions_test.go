@@ -24,7 +24,7 @@ var (
 		`"@id": "a", "@kind": "k", "@address": "10.0.0.1", "@port": 80, "@tags": ["a", null], "@enable_tag_override": true`,
 		`"@meta": {"a_b": "c", "d": null}, "@weights": {"@passing": 3, "@warning": 2}`,
 		`"@tagged_addresses": {"wan_ipv4": {"@address": "192.0.2.1", "@port": 443}}`,
-		`"@port": 80.0, "@meta": [{"a": "b"}], "@weights": [{"warning": 70000}], "@tagged_addresses": [{"wan": [{"port": 1e3}]}]`,
+		`"@port": 80.0, "@meta": [{"a": "b"}], "@weights": [{"passing": 3, "warning": 2.0}], "@tagged_addresses": [{"wan": [{"port": 1e3}]}]`,
 		`"@service_weights": {"passing": 2}, "@content_hash": "1", "@modify_index": 7, "@native": false, "@tags": null`,
 		`"@checks": [{"ttl": "1s"}, {}, null], "@check": {"ttl": "2s"}`,
 		`"@checks": {"ttl": "1s"}, "@check": [{"ttl": "2s"}, {"ttl": "3s"}]`,
@@ -185,5 +185,48 @@ func TestListsOfChecksThatAreAssignedTwiceAreJoined(t *testing.T) {
 	read, err := definitions(withFile(file), api.ServiceDefinition{}, "name", "")
 	if err != nil || len(read[0].Checks) != 2 {
 		t.Errorf("got %+v, %v; want two checks", read, err)
+	}
+}
+
+func TestWeightsAndBlocksOfAServiceInAFile(t *testing.T) {
+	for fields, want := range map[string]string{
+		`weights { passing = 5 }`:                         "{5 1} map[]",
+		`weights { warning = 0 }`:                         "{1 0} map[]",
+		`weights { warning = 2 }`:                         "{1 2} map[]",
+		`weights { passing = 2 } weights { warning = 3 }`: "{2 3} map[]",
+		`meta { a = "b" } meta { c = "d" }`:               "{1 1} map[a:b c:d]",
+		`meta = [] weights = [] tagged_addresses = []`:    "{1 1} map[]",
+		`weights { passing = 0 }`:                         "unusable",
+		`weights { warning = -1 }`:                        "unusable",
+		`weights { passing = 65536 }`:                     "unusable",
+		`check { ttl = "-3s" }`:                           "unusable",
+	} {
+		cfg, _, err := config.Load([]string{"-dev", "-hcl", `service { name = "web" ` + fields + ` }`}, config.OS())
+		if err != nil {
+			t.Errorf("%s: %v", fields, err)
+			continue
+		}
+		s := cfg.Definitions.Services[0]
+		got := fmt.Sprint(s.Spec.Weights, s.Spec.Meta)
+		if len(s.Checks) > 0 {
+			got = string(s.Checks[0].Probe.Kind)
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", fields, got, want)
+		}
+	}
+}
+
+// The expected statuses are those of Consul 1.7.3.
+func TestZeroAndNegativeValuesOverHTTP(t *testing.T) {
+	p := alone(t)
+	for fields, status := range map[string]int{
+		`"Weights": {"Passing": 0, "Warning": 1}`:                                   400,
+		`"Weights": {"Passing": 70000}`:                                             400,
+		`"Check": {"TTL": "-3s"}`:                                                   400,
+		`"Check": {"TTL": "5s", "DeregisterCriticalServiceAfter": "-1s"}`:           200,
+		`"Check": {"TCP": "` + p.ip + `:8500", "Interval": "1s", "Timeout": "-1s"}`: 200,
+	} {
+		p.must(status, "PUT", "/v1/agent/service/register", `{"Name": "web", `+fields+`}`)
 	}
 }

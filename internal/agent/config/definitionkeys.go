@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"praetor/api"
+	"praetor/catalog"
 	"praetor/internal/hcl"
 	"praetor/internal/redact"
 	"praetor/internal/spelling"
@@ -91,6 +92,9 @@ func checkKeys(r *checkRead) table {
 
 func readService(d *decoder, v *hcl.Value) (r serviceRead, ok bool) {
 	joinChecks(unwrapped(v))
+	if slices.ContainsFunc(unwrapped(v).Members, func(m hcl.Member) bool { return folded(m.Key) == "weights" }) {
+		r.def.Weights = &catalog.Weights{Passing: 1, Warning: 1} // as in Consul, a file may set only one of them
+	}
 	ok = d.definition(v, &r.def, serviceKeys(&r))
 	r.checks = append(r.checks, r.more...)
 	for _, c := range r.checks {
@@ -133,6 +137,11 @@ func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
 		}
 		if s, ok := t[key]; ok && (s.set == nil || d.forAPI && s.vain != "") {
 			s.set = func(d *decoder, v *hcl.Value) {
+				if s.form == "object" || strings.HasPrefix(s.form, "pairs") {
+					if v = unwrapped(v); v.Kind == hcl.List && isBlank(v) { // any number of blocks, even none
+						return
+					}
+				}
 				if n, _ := strconv.ParseFloat(v.Text, 64); s.form == "duration" && v.Kind == hcl.Number && n != 0 && n < 1e6 && !d.forAPI {
 					d.fail(v.At, "expected a duration with its unit, such as \"%ss\", found %v", v.Text, v)
 				} else if err := setField(def, key, v); err != nil {

@@ -21,9 +21,6 @@ import (
 func Service(d api.ServiceDefinition, from local.Source) (local.Service, []string, error) {
 	s := local.Service{Spec: d.Spec(), Source: from}
 	var w warnings
-	if s.Spec.Weights.Warning != 0 { // Consul defaults each weight separately
-		s.Spec.Weights.Passing = cmp.Or(s.Spec.Weights.Passing, 1)
-	}
 	for _, c := range d.Checks {
 		lc, err := checkFrom(c, from, &w)
 		if err != nil {
@@ -57,9 +54,19 @@ func (w *warnings) clamp(field string, n, least, most int) int {
 	return used
 }
 
+// optional returns the value of an optional duration. As in Consul, a negative
+// one counts as not set.
+func (w *warnings) optional(field string, d time.Duration) time.Duration {
+	if d < 0 {
+		*w = append(*w, fmt.Sprintf("%s: %v is negative, so it is ignored", field, d))
+	}
+	return max(d, 0)
+}
+
 func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Check, error) {
 	const most = 1 << 30
 	p, err := probeFrom(d)
+	p.Timeout = w.optional("timeout", p.Timeout)
 	return local.Check{
 		ID: d.ID, Name: d.Name, Notes: d.Notes, ServiceID: d.ServiceID, Status: strings.ToLower(d.Status),
 		Probe: p,
@@ -67,7 +74,7 @@ func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Che
 			SuccessBeforePassing:   w.clamp("success_before_passing", d.SuccessBeforePassing, 0, most),
 			FailuresBeforeWarning:  w.clamp("failures_before_warning", d.FailuresBeforeWarning, 0, most),
 			FailuresBeforeCritical: w.clamp("failures_before_critical", d.FailuresBeforeCritical, 0, most),
-			DeregisterAfter:        time.Duration(d.DeregisterCriticalServiceAfter),
+			DeregisterAfter:        w.optional("deregister_critical_service_after", time.Duration(d.DeregisterCriticalServiceAfter)),
 			OutputMax:              w.clamp("output_max_size", d.OutputMaxSize, 0, most),
 		},
 		Source: from,
