@@ -26,17 +26,9 @@ func port(p *int) setting {
 	})
 }
 
-// portFlag is port for a flag.
+// portFlag differs from port for 0, which lets the system choose: command lines
+// that were written for Praetor rely on that.
 func portFlag(field func(*draft) *int) func(*draft, string) error {
-	return func(c *draft, s string) error {
-		err := requiredPortFlag(field)(c, s)
-		*field(c) = cmp.Or(*field(c), -1)
-		return err
-	}
-}
-
-// requiredPortFlag is for a port that cannot be off. 0 lets the system choose.
-func requiredPortFlag(field func(*draft) *int) func(*draft, string) error {
 	return func(c *draft, s string) error {
 		n, err := strconv.Atoi(s)
 		if err != nil || n > math.MaxUint16 {
@@ -60,8 +52,11 @@ func (c *draft) finishPorts(Environment) (warnings []string, err error) {
 			all = append(all, listener{key, at})
 		}
 		if port == 0 && len(addrs) > 0 {
-			warnings = append(warnings, key+" is 0, so the system chooses a port")
+			warnings = append(warnings, key+" is 0, so the system chooses a port; -1 turns a port off")
 		}
+	}
+	if p.SerfWAN == 0 { // other servers could not find a port that the system chooses
+		p.SerfWAN = -1
 	}
 	add("ports.serf_lan", p.SerfLAN, cmp.Or(a.SerfLAN, a.Bind))
 	if c.Server.Enabled {
