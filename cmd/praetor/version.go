@@ -43,7 +43,7 @@ var versionCommand = command{
 			}
 			if *asJSON {
 				return printJSON(c.stdout, versionInfo{
-					Version: version, Revision: revision(), RPC: protocolRange{protocol, protocol, protocol},
+					Version: build, Release: version, Revision: revision(), RPC: protocolRange{protocol, protocol, protocol},
 				})
 			}
 			fmt.Fprintf(c.stdout, "Praetor v%s\n", version)
@@ -58,7 +58,8 @@ var versionCommand = command{
 
 // versionInfo is the version in JSON, with Consul's names.
 type versionInfo struct {
-	Version    string
+	Version    string // as the agent reports it, beginning with the version of Consul's API
+	Release    string // Praetor's own version
 	Revision   string
 	Prerelease string // always ""
 	RPC        protocolRange

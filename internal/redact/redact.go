@@ -30,7 +30,7 @@ var (
 	bareLogin  = regexp.MustCompile(`(?:^|[\s"=(\[])(?:_?service\w*:\S*|[\w.-]*:([^\s"/*][^\s"\]]*)@[\w\[])`) // but not a check ID such as service:web@1
 	parameter  = regexp.MustCompile(`(?i)[?&](?:amp;)?(?:[\w.%-]*(?:` + secretWords + `|auth)|key|sig|code)=((?:[^\s"&#<\\]*[^\s"&#<\\:,])?)`)
 	assignment = regexp.MustCompile(`(?i)(?:` + secretWords + `)(?:(?:\\?":| ?=) ?(?:\\"(.*?)\\"|"((?:[^"\\]|\\.)+)"|'([^']+)')|=\$[({]|=([^\s"'&<\\]*[^\s"'&<\\:,;]))`)
-	header     = regexp.MustCompile(`(?i)(?:authorization: *(?:\w+ +)?|\bx-[\w-]*(?:token|key): *)([\w.~+/=*-]{3,})`)
+	header     = regexp.MustCompile(`(?i)authorization: ACL not found|(?:authorization: *(?:\w+ +)?|\bx-[\w-]*(?:token|key): *)([\w.~+/=*-]{3,})`)
 	privateKey = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----(.+?)(?:-----END|$)`)
 	jwt        = regexp.MustCompile(`(eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)`)
 	gossipKey  = regexp.MustCompile(`(?:^|[^\w+/])([A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{43}=)`)

@@ -37,6 +37,7 @@ func TestTextKeepsOrdinaryMessages(t *testing.T) {
 		"token with AccessorID '" + id + "' lacks permission 'key:read'", "/v1/kv/a?acquire=" + id,
 		"http://db:80/@scope/a?mail=a@b", "http://[::1]:80/a@b", "check service:web@host1 is critical",
 		"give each agent -encrypt=$(praetor keygen)", "invalid token: it has expired", `key = "read"`,
+		"ACL system must be bootstrapped before making any requests that require authorization: ACL not found",
 	} {
 		if got := Text(s); got != s {
 			t.Errorf("%s became %s", s, got)
