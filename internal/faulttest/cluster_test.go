@@ -252,6 +252,7 @@ func (n *node) url() string {
 func (c *cluster) userTransport() *http.Transport {
 	return &http.Transport{
 		DialContext: c.users.DialContext, MaxIdleConnsPerHost: 16, DisableCompression: true, ForceAttemptHTTP2: true,
+		IdleConnTimeout: 90 * time.Second, // as in http.DefaultTransport; the agent closes idle connections later
 		TLSClientConfig: &tls.Config{
 			InsecureSkipVerify: true, // the CA changes; rotateCertificates checks what agents present
 			CurvePreferences:   []tls.CurveID{tls.X25519},
