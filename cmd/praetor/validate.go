@@ -20,11 +20,11 @@ var validateCommand = command{
 	usage:    "[options] FILE_OR_DIRECTORY ...",
 	synopsis: "check configuration files",
 	about: `
-Reads configuration files in the order given, and makes the checks that the
-agent makes at its start: of the settings, the certificates, the gossip key and
-the data directory. It opens no port and writes nothing, so the agent may be
-running. Give all the files that the agent will be given; only data_dir may be
-missing, since it is often given on the command line.
+Reads configuration files in the order given and runs the agent's startup
+checks on the settings, certificates, gossip key and data directory. It opens
+no port and writes nothing, so it is safe while the agent is running. Pass all
+the files that the agent will get; only data_dir may be missing, since it is
+often set on the command line.
 
     $ praetor validate /etc/praetor.d
     Configuration is valid!
