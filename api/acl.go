@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"praetor/internal/acl"
-	"praetor/internal/entropy"
-	"praetor/internal/radix"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
 

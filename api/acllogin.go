@@ -13,9 +13,9 @@ import (
 
 	"praetor/internal/access/login"
 	"praetor/internal/acl"
-	"praetor/internal/network"
-	"praetor/internal/radix"
-	"praetor/internal/redact"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/radix"
+	"praetor/internal/lib/redact"
 )
 
 // methodShape hides the secret of an auth method from who may not see secrets.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"praetor/internal/acl"
-	"praetor/internal/entropy"
-	"praetor/internal/radix"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/radix"
 )
 
 // listedPolicy is a policy without its rules.

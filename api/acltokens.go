@@ -10,7 +10,7 @@ import (
 
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // minTokenTTL is the shortest life of a token, as in Consul.

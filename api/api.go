@@ -12,7 +12,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/access"
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
 	"praetor/kv"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
 

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"praetor/internal/acl"
-	"praetor/internal/early"
-	"praetor/internal/redact"
+	"praetor/internal/lib/early"
+	"praetor/internal/lib/redact"
+	"praetor/internal/lib/wire"
 	"praetor/internal/state"
-	"praetor/internal/wire"
 )
 
 // call is one request, together with what its handler needs to answer it.

@@ -6,7 +6,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/acl"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
 

@@ -3,7 +3,7 @@ package api
 import (
 	"praetor/catalog"
 	"praetor/internal/acl"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/swim/coordinate"
 )

@@ -16,9 +16,9 @@ import (
 	"unicode"
 
 	"praetor/catalog"
-	"praetor/internal/redact"
-	"praetor/internal/spelling"
-	"praetor/internal/textfile"
+	"praetor/internal/lib/redact"
+	"praetor/internal/lib/spelling"
+	"praetor/internal/lib/textfile"
 )
 
 // maxJSON limits the length of a JSON body, in bytes.

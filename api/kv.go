@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"strings"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
 )

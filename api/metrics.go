@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/metric"
+	"praetor/internal/lib/metric"
 )
 
 // Metrics is the answer of /v1/agent/metrics. Counters and samples are

@@ -13,7 +13,7 @@ import (
 
 	"praetor/api/filter"
 	"praetor/catalog"
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 	"praetor/internal/state"
 )
 

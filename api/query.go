@@ -11,7 +11,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
 

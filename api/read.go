@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/driver/blocking"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
 

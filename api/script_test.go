@@ -20,7 +20,7 @@ import (
 	"praetor/api/apitest"
 	"praetor/catalog"
 	"praetor/internal/access"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"praetor/internal/state"
 	"praetor/kv"
 )

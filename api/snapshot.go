@@ -14,7 +14,7 @@ import (
 
 	"praetor/api/archive"
 	"praetor/internal/acl"
-	"praetor/internal/consul"
+	"praetor/internal/consulsnap"
 	"praetor/internal/state"
 )
 
@@ -77,7 +77,7 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 	u := newUpload(a.cfg.Store.Level(), to, a.cfg.Seed())
 	var failed error
 	_, err := archive.Scan(c.r.Body, func(saved io.Reader, size int64) error {
-		saved, size, old, err := consul.Convert(saved, size)
+		saved, size, old, err := consulsnap.Convert(saved, size)
 		if old != nil {
 			u.notes = old.Notes
 			for _, p := range acl.All[*acl.Policy](old.ACL, nil) {

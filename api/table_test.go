@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"praetor/api"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"praetor/internal/state"
 )
 

@@ -11,7 +11,7 @@ import (
 	"weak"
 
 	"praetor/catalog"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
 )

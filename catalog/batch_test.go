@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // What moves the index of an answer wakes who waits for it, and nothing else

@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 	"praetor/swim/coordinate"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // The first byte of an encoded command is its version. A server refuses

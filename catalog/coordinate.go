@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"praetor/internal/radix"
-	"praetor/internal/wire"
+	"praetor/internal/lib/radix"
+	"praetor/internal/lib/wire"
 	"praetor/swim/coordinate"
 )
 

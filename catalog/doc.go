@@ -124,7 +124,7 @@
 //	            only passing | ignored checks | near | tags | node meta |
 //	            service meta | TTL
 //
-// A snapshot is a sequence of frames (see internal/wire): a header, then the
+// A snapshot is a sequence of frames (see internal/lib/wire): a header, then the
 // rows of the tables, and the marks. Load rebuilds the views from the tables.
 //
 //	header      "catalog" | version | floor | how many of each that follows

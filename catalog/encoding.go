@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"praetor/internal/radix"
-	"praetor/internal/wire"
+	"praetor/internal/lib/radix"
+	"praetor/internal/lib/wire"
 )
 
 // The encodings of nodes, services, checks and queries, for both commands and

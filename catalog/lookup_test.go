@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // machines returns a transaction in which these nodes are registered, with

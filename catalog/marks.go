@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // A topic is a kind of question that the catalog answers, such as "the

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/swim/coordinate"
 )
 

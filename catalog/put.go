@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // Only the functions in this file write to the tables. Each of them also

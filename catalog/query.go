@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // Query is a prepared query: a stored question about a service, which can be

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // Reasons to refuse a command. Each error of Apply and Validate wraps one of

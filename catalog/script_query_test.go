@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/radix"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
+	"praetor/internal/lib/radix"
 )
 
 // The verbs about prepared queries:

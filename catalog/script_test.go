@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/radix"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
+	"praetor/internal/lib/radix"
 	"praetor/swim/coordinate"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
-	"praetor/internal/radix"
-	"praetor/internal/wire"
+	"praetor/internal/lib/radix"
+	"praetor/internal/lib/wire"
 )
 
 // The first frame of a snapshot begins with these two.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // State is the whole catalog after some log entry. It is immutable: any number

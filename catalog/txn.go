@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // A Txn builds the next State from any number of commands. Only one goroutine

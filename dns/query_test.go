@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/catalog"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"praetor/swim/coordinate"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/catalog"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // TestScripts runs the scripts of testdata. Their commands are:

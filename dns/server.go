@@ -14,8 +14,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"praetor/internal/metric"
-	"praetor/internal/network"
+	"praetor/internal/lib/metric"
+	"praetor/internal/lib/network"
 )
 
 // Limits bounds the work of a Server. It refuses questions beyond the limits at

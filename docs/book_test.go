@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // root is the folder of the repository, seen from this one.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 var (

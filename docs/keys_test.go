@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"praetor/internal/agent/config"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // TestTheManualHasEveryKey compares the tables of configuration keys with the

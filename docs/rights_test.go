@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"praetor/api"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // TestTheManualHasTheRightsOfEveryRoute makes the table at the end of a page from the router.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 func TestANodeHasABoundedNumberOfSessions(t *testing.T) {

@@ -1,6 +1,6 @@
 package kv
 
-import "praetor/internal/radix"
+import "praetor/internal/lib/radix"
 
 // Changes lists what has changed under a prefix since an index. A client that
 // has a copy of the keys as of that index brings it up to date: it removes the

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // follower keeps a copy of the keys under a prefix by applying changes.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // check fails the test if s breaks an invariant of the package comment.

@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 var sample = Command{Op: OpCAS, Key: "a/b", Value: []byte("v"), Flags: 1 << 63, CAS: 300}

@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // Entry is a key with its value and metadata. The JSON form is that of Consul's

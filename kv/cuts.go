@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // A cut is one tombstone for a deleted subtree with very many keys. It keeps

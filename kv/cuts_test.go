@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // twins are two replicas of one log. One makes a cut of every possible

@@ -100,7 +100,7 @@
 //	         count, check ID ... | count, check ID, namespace ... |
 //	         CreateIndex | ModifyIndex
 //
-// A snapshot is a sequence of frames (see internal/wire). The header has the
+// A snapshot is a sequence of frames (see internal/lib/wire). The header has the
 // floor of each kind of tombstone, and the number of records of each kind. The
 // records follow, each kind in key order.
 //

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // ErrSession says that a session does not exist, or cannot be created. The text

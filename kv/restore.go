@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // Merge returns s with the keys of saved instead of its own, except for the keys

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // randomLocks returns a state with keys, sessions and locks, up to an index.

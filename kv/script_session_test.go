@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // session runs the verbs about sessions; ok is false for any other.

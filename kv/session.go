@@ -8,8 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"praetor/internal/radix"
-	"praetor/internal/wire"
+	"praetor/internal/lib/radix"
+	"praetor/internal/lib/wire"
 )
 
 // A Session can hold locks. It ends when its node is removed, when one of its

@@ -6,8 +6,8 @@ import (
 	"io"
 	"strings"
 
-	"praetor/internal/radix"
-	"praetor/internal/wire"
+	"praetor/internal/lib/radix"
+	"praetor/internal/lib/wire"
 )
 
 // The first frame of a snapshot begins with its magic and its version.

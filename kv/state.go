@@ -4,7 +4,7 @@ import (
 	"hash/fnv"
 	"strings"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // State is the whole key/value store after some log entry. It is immutable: any

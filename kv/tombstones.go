@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // tombstones remember deletions: a tombstone has a key and the index of its

@@ -5,7 +5,7 @@ import (
 	"iter"
 	"math"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // A Txn builds the next State from any number of commands. Use it in one

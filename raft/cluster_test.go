@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // member is a server under test, with its disk and its state machine. The state

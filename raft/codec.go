@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // codecVersion is the first byte of a message and of a configuration.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // messages returns a message of each kind with all fields set.

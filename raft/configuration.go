@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // The limits of a configuration. Validate and the decoder refuse what exceeds

@@ -3,7 +3,7 @@ package raft
 import (
 	"bytes"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // AppendEntry appends an encoding of e:

@@ -146,7 +146,7 @@
 // # Formats
 //
 // Numbers are unsigned varints (uv) below 2^63 unless stated otherwise. Strings
-// and bytes follow their length (package praetor/internal/wire). A message:
+// and bytes follow their length (package praetor/internal/lib/wire). A message:
 //
 //	0         1        2
 //	+---------+--------+----------+----------+------------+---------+------+

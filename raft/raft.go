@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"praetor/internal/steps"
+	"praetor/internal/lib/tracepoint"
 )
 
 // Never is the Deadline of a server that waits for nothing but messages.
@@ -302,7 +302,7 @@ func (r *Raft) Persisted(now time.Duration, id WriteID) {
 func (r *Raft) advance(now time.Duration) { r.now = max(r.now, now) }
 
 // trace tells the caller's Trace of a step.
-func (r *Raft) trace(step *steps.Kind, args ...any) {
+func (r *Raft) trace(step *tracepoint.Kind, args ...any) {
 	step.Hit()
 	if r.cfg.Trace != nil {
 		r.cfg.Trace(TraceEvent{At: r.now, Node: r.cfg.ID, Term: r.hard.Term, Step: step, What: step.Sentence(args...)})

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // This file has the script commands that deliver or lose messages.

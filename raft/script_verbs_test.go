@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // This file has the other script commands. Each comment begins with an example.

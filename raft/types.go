@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"praetor/internal/steps"
+	"praetor/internal/lib/tracepoint"
 )
 
 // Each kind of number has a type of its own, so that the compiler notices when
@@ -183,6 +183,6 @@ type TraceEvent struct {
 	At   time.Duration
 	Node NodeID
 	Term Term
-	Step *steps.Kind // the kind of step, for programs
-	What string      // the step in one line, for people
+	Step *tracepoint.Kind // the kind of step, for programs
+	What string           // the step in one line, for people
 }

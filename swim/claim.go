@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // A claim is what one member says about another or about itself: an update as

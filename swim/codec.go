@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 	"net/netip"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 	"praetor/swim/coordinate"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // example is a member with every field set.

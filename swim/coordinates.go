@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 	"praetor/swim/coordinate"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"praetor/swim/coordinate"
 )
 

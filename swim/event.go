@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // The bounds of a user event, in bytes. In Consul the whole event has at most 512

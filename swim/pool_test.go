@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // A configuration that cannot work is refused with the reason.

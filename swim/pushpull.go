@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // pushPullGroup is the largest group in which the configured interval holds.

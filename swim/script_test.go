@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/script"
-	"praetor/internal/wire"
+	"praetor/internal/dev/script"
+	"praetor/internal/lib/wire"
 )
 
 // TestScripts runs the golden scripts. The verbs, one method each below:

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 func (s *scripted) crash(c script.Command) string {

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // Said is one statement in a message. It is for programs that watch a group

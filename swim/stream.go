@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // maxExchanges bounds the exchanges over streams that are under way.

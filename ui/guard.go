@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"praetor/internal/early"
+	"praetor/internal/lib/early"
 )
 
 // PageHeader is a header that the page adds to what it writes. A page of another

@@ -18,7 +18,7 @@ import (
 	"strconv"
 	"strings"
 
-	"praetor/internal/textfile"
+	"praetor/internal/lib/textfile"
 )
 
 // DefaultAddress is where an agent serves HTTP by default.

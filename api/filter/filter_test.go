@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"praetor/api/filter"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // animal is something with a field of every kind.

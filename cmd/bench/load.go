@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/metric"
+	"praetor/internal/lib/metric"
 )
 
 // A sample is the result of one measurement of one target.

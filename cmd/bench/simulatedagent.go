@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 	"praetor/swim"
 )
 

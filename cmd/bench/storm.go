@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/loopback"
+	"praetor/internal/dev/loopback"
 )
 
 // The constants of "storm".

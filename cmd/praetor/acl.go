@@ -9,7 +9,7 @@ import (
 
 	"praetor/api"
 	"praetor/api/client"
-	"praetor/internal/textfile"
+	"praetor/internal/lib/textfile"
 )
 
 // aclCommands returns the commands of access control.

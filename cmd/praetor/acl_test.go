@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // TestACLCommands runs testdata/acl/*.txt, each against a real agent that

@@ -8,7 +8,7 @@ import (
 
 	"praetor/api/client"
 	"praetor/internal/acl"
-	"praetor/internal/textfile"
+	"praetor/internal/lib/textfile"
 	"praetor/kv"
 )
 

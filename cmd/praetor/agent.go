@@ -18,7 +18,7 @@ import (
 	"praetor/internal/agent"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/telemetry"
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 	"praetor/internal/server"
 )
 

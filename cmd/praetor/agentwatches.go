@@ -16,7 +16,7 @@ import (
 
 	"praetor/api/client"
 	"praetor/internal/agent/config"
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 )
 
 // watches runs the watches in an agent's configuration. They ask the agent over

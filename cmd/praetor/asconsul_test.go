@@ -9,7 +9,7 @@ import (
 
 	"praetor/api"
 	"praetor/api/archive"
-	"praetor/internal/hcl"
+	"praetor/internal/lib/hcl"
 )
 
 // Scripts and the consul command read these from a server that is alone.

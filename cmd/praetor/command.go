@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"praetor/api/client"
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 )
 
 // command is an entry in the table of commands.

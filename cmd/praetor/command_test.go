@@ -18,7 +18,7 @@ import (
 	"praetor/api"
 	"praetor/api/apitest"
 	"praetor/api/archive"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"praetor/internal/state"
 )
 

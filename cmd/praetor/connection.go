@@ -14,7 +14,7 @@ import (
 	"unicode"
 
 	"praetor/api/client"
-	"praetor/internal/textfile"
+	"praetor/internal/lib/textfile"
 )
 
 // rpcDistance is the difference between the HTTP port, 8500, and the RPC port

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"praetor/api/client"
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 )
 
 var debugCommand = command{

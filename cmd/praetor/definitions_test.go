@@ -14,7 +14,7 @@ import (
 	"praetor/api"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/services/definition"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // serviceSamples and checkSamples have every field, in each accepted form. A key

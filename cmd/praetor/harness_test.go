@@ -22,7 +22,7 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/api"
-	"praetor/internal/loopback"
+	"praetor/internal/dev/loopback"
 	"praetor/internal/state"
 )
 

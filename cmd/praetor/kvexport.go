@@ -12,7 +12,7 @@ import (
 	"regexp"
 	"strings"
 
-	"praetor/internal/textfile"
+	"praetor/internal/lib/textfile"
 	"praetor/kv"
 )
 

@@ -18,7 +18,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 )
 
 // commands returns all commands, in the order in which help lists them.

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"praetor/api/archive"
-	"praetor/internal/consul"
+	"praetor/internal/consulsnap"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -106,7 +106,7 @@ func inspect(name string, o inspectOptions) (found inspection, err error) {
 	defer f.Close()
 	var v *state.View
 	found.Meta, err = archive.Scan(f, func(saved io.Reader, size int64) error {
-		saved, _, old, err := consul.Convert(saved, size)
+		saved, _, old, err := consulsnap.Convert(saved, size)
 		if err != nil {
 			return err
 		}

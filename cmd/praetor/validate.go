@@ -11,8 +11,8 @@ import (
 
 	"praetor/internal/agent"
 	"praetor/internal/agent/config"
-	"praetor/internal/agent/services/local"
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
+	"praetor/internal/local"
 )
 
 var validateCommand = command{

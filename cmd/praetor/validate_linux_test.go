@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // validated runs 'praetor validate' on a file, and returns the exit code and

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"praetor/internal/acl"
-	"praetor/internal/entropy"
-	"praetor/internal/network"
-	"praetor/internal/radix"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
 

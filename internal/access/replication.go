@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/acl"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // ReplicationStatus is the answer of /v1/acl/replication.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"strings"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // Op says what a Command does.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // TestScripts runs testdata/*.txt. The verbs:

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"praetor/internal/hcl"
-	"praetor/internal/spelling"
+	"praetor/internal/lib/hcl"
+	"praetor/internal/lib/spelling"
 )
 
 // Parse reads rules in HCL or JSON. from says where they stand, for the reasons

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // Copy says what a secondary datacenter has copied from the primary one.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // An Identity is a token with all rules that it has in one datacenter.

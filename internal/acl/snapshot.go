@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // Save writes the state as frames of JSON. Package state gives the format its version.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 )
 
 // A Row is a *Token, *Policy, *Role, *AuthMethod or *BindingRule.

@@ -11,8 +11,8 @@ import (
 	"praetor/dns"
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/agent/services/local"
 	"praetor/internal/agent/transport"
+	"praetor/internal/local"
 	"praetor/internal/state"
 	"praetor/swim/coordinate"
 )

@@ -19,13 +19,13 @@ import (
 	"praetor/internal/agent/lookup"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/services"
-	"praetor/internal/agent/services/local"
 	"praetor/internal/agent/telemetry"
 	"praetor/internal/agent/transport"
 	"praetor/internal/agent/trust"
-	"praetor/internal/entropy"
-	"praetor/internal/network"
-	"praetor/internal/slowlock"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/slowlock"
+	"praetor/internal/local"
 	"praetor/raft/wal"
 )
 

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"praetor/internal/agent/config"
-	"praetor/internal/entropy"
-	"praetor/internal/network/memnet"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/network/memnet"
 )
 
 // sites is servers of several datacenters that keep their data across restarts.

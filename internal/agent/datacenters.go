@@ -10,7 +10,7 @@ import (
 	"praetor/api"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/transport"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 	"praetor/internal/roster"
 	"praetor/internal/wan"
 	"praetor/swim"

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"praetor/internal/agent/durable"
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
 	"praetor/raft"
 	"praetor/raft/wal"
 )

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
 )
 
 // An agent must be able to restart on a full disk.

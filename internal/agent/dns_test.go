@@ -14,7 +14,7 @@ import (
 	"praetor/api"
 	"praetor/dns"
 	"praetor/internal/agent/config"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // Package dns must get the settings in the agent's configuration.

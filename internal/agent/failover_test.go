@@ -19,8 +19,8 @@ import (
 
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/pki"
-	"praetor/internal/entropy"
-	"praetor/internal/network/memnet"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/network/memnet"
 )
 
 // failoverBound is the time from a fault to the first request that succeeds.

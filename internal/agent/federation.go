@@ -14,8 +14,8 @@ import (
 
 	"praetor/internal/agent/durable"
 	"praetor/internal/agent/trust"
+	"praetor/internal/lib/slowlock"
 	"praetor/internal/roster"
-	"praetor/internal/slowlock"
 	"praetor/internal/wan"
 	"praetor/swim"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"praetor/internal/agent/config"
-	"praetor/internal/loopback"
+	"praetor/internal/dev/loopback"
 	"praetor/swim"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"praetor/internal/agent/config"
-	"praetor/internal/early"
+	"praetor/internal/lib/early"
 )
 
 // httpAccess decides whether a listener passes a request on to the API. It applies

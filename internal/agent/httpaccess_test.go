@@ -12,7 +12,7 @@ import (
 	"praetor/api"
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/transport"
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
 	"praetor/kv"
 )
 

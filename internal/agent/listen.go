@@ -19,7 +19,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/limit"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 	"praetor/ui"
 )
 

@@ -22,7 +22,7 @@ import (
 	"praetor/internal/agent/pki"
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
-	"praetor/internal/loopback"
+	"praetor/internal/dev/loopback"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/entropy"
-	"praetor/internal/wire"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/wire"
 	"praetor/swim"
 )
 

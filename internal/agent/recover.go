@@ -16,10 +16,10 @@ import (
 	"praetor/api/archive"
 	"praetor/internal/agent/durable"
 	"praetor/internal/agent/telemetry"
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/textfile"
 	"praetor/internal/server"
 	"praetor/internal/state"
-	"praetor/internal/textfile"
 	"praetor/raft"
 	"praetor/raft/wal"
 )

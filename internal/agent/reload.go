@@ -10,7 +10,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/agent/config"
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 )
 
 // catalogNode returns this node in the form that the catalog must hold.

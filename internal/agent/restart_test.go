@@ -18,8 +18,8 @@ import (
 	"praetor/api"
 	"praetor/catalog"
 	"praetor/internal/agent/config"
-	"praetor/internal/agent/services/local"
-	"praetor/internal/loopback"
+	"praetor/internal/dev/loopback"
+	"praetor/internal/local"
 )
 
 // home is the network of the servers that this process starts. It is always the

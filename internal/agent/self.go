@@ -13,7 +13,7 @@ import (
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/telemetry"
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/swim"

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"praetor/internal/agent/config"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // A socket that was left by a crash is replaced. Any other file at the path

@@ -8,7 +8,7 @@ import (
 
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/swim"

@@ -8,7 +8,7 @@ import (
 
 	"praetor/api"
 	"praetor/dns"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"

@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/internal/agent/pki"
-	"praetor/internal/network/memnet"
+	"praetor/internal/lib/network/memnet"
 )
 
 // app is a machine with what agents connect to, apart from each other: a web server for

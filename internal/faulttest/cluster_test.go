@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
-	"praetor/internal/entropy"
-	"praetor/internal/network/memnet"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/network/memnet"
 )
 
 // A layout says what kind of cluster a run has.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/network/memnet"
+	"praetor/internal/lib/network/memnet"
 )
 
 // A fault is something that happens to a cluster, or that an operator does to it.

@@ -14,8 +14,8 @@ import (
 
 	"praetor/internal/agent"
 	"praetor/internal/agent/config"
-	"praetor/internal/entropy"
-	"praetor/internal/network/memnet"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/network/memnet"
 	"praetor/raft/wal"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // closeBound is the documented time within which an agent closes a connection

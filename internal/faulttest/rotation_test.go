@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // rotateKey replaces the gossip key. Afterwards, only the new one admits an agent.

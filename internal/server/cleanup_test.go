@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
 )

@@ -7,8 +7,8 @@ import (
 	"hash/crc32"
 	"net/netip"
 
+	"praetor/internal/lib/wire"
 	"praetor/internal/state"
-	"praetor/internal/wire"
 	"praetor/raft"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"praetor/internal/lib/wire"
 	"praetor/internal/state"
-	"praetor/internal/wire"
 	"praetor/raft"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
 

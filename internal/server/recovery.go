@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"praetor/internal/lib/wire"
 	"praetor/internal/roster"
 	"praetor/internal/state"
-	"praetor/internal/wire"
 	"praetor/raft"
 	"praetor/swim"
 )

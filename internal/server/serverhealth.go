@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"praetor/internal/lib/wire"
 	"praetor/internal/roster"
-	"praetor/internal/wire"
 	"praetor/raft"
 	"praetor/swim"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // AutopilotConfig says how the leader manages the set of servers.

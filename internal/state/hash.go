@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"hash/fnv"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // Hash returns a digest of the replicated state. Two servers that applied the

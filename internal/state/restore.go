@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"praetor/catalog"
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // A restoreCommand is one step of a restore in the first release's form. The

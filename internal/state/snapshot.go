@@ -9,7 +9,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/acl"
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 	"praetor/kv"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"praetor/catalog"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/kv"
 )
 

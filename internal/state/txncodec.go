@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"praetor/catalog"
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 	"praetor/kv"
 )
 

@@ -65,7 +65,7 @@
 // be mistaken for the log. durable says up to where the segment had been synced
 // when the record was written. The end marks A5 are not zero, so a write that
 // was cut short lacks them. These are the kinds and their payloads, in the
-// encoding of praetor/internal/wire (v is a uvarint, s a length-prefixed
+// encoding of praetor/internal/lib/wire (v is a uvarint, s a length-prefixed
 // string, b a boolean):
 //
 //	1 base    hard state, next index v, snapshot index v and term v

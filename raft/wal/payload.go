@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 	"praetor/raft"
 )
 

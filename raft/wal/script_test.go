@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"praetor/raft"
 	"praetor/sim/disk"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 var ruleAlias = NewRule("an alias follows its service", "Consul, alias checks",

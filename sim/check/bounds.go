@@ -3,7 +3,7 @@ package check
 import (
 	"time"
 
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // The bounds within which what is promised must come true once what stands in its way

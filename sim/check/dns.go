@@ -9,7 +9,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/dns"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/state"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 var (

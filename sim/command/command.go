@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
 )

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"time"
 
 	"praetor/sim/kernel"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 )
 
 // lab is one exercise.

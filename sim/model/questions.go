@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
 )

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"reflect"
 
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
 

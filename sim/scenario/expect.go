@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 )
 
 // condition is something that a scenario can expect.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 )
 
 // roles are the words for hosts that are no names. Package world knows who they are.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 	"praetor/sim/scenarios"
 )
 

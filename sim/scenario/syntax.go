@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 )
 
 // syntax says which words a step may have. It is read from the step's usage, so

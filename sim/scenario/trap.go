@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 )
 
 // Trap is a parsed "when": the conditions, which must be met one after the

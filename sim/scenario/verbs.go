@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 )
 
 // verb describes one kind of step.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"praetor/internal/steps"
+	"praetor/internal/lib/tracepoint"
 	"praetor/sim/fault"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
@@ -22,7 +22,7 @@ func (s *Search) Report(w io.Writer) error {
 		}
 	}
 	fmt.Fprint(w, &s.ledger)
-	if missed := steps.Missed(); len(missed) > 0 {
+	if missed := tracepoint.Missed(); len(missed) > 0 {
 		fmt.Fprintf(w, "never reached: %s\n", strings.Join(missed, "; "))
 	}
 	virtual := s.virtual.Seconds()
@@ -59,7 +59,7 @@ type failureReport struct {
 func (s *Search) ReportJSON(w io.Writer) error {
 	r := searchReport{
 		Seeds: s.seen, Events: s.counts.Events, Virtual: s.virtual.Seconds(), Wall: s.wall.Seconds(),
-		Mismatches: s.mismatches, Failures: []failureReport{}, Faults: s.ledger.Rows(), Missed: append([]string{}, steps.Missed()...),
+		Mismatches: s.mismatches, Failures: []failureReport{}, Faults: s.ledger.Rows(), Missed: append([]string{}, tracepoint.Missed()...),
 	}
 	for _, f := range s.failures {
 		r.Failures = append(r.Failures, failureReport{

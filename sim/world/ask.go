@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/agent/services/local"
 	"praetor/internal/driver/blocking"
-	"praetor/internal/radix"
+	"praetor/internal/lib/radix"
+	"praetor/internal/local"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"praetor/sim/scenario"
 )
 

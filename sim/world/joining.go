@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
 	"praetor/internal/driver/join"
+	"praetor/internal/local"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/swim"

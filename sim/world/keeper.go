@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/roster"
 	"praetor/internal/state"
 	"praetor/sim/check"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/sim/check"

@@ -6,7 +6,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/dns"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/kv"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"praetor/internal/steps"
+	"praetor/internal/lib/tracepoint"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
 )
@@ -48,7 +48,7 @@ func TestEveryMarkIsVisited(t *testing.T) {
 		}
 	}
 	play(random.Scenario(random.Raft, 103), 103)
-	for _, name := range steps.Missed() {
+	for _, name := range tracepoint.Missed() {
 		if !slices.Contains(rare, name) {
 			t.Errorf("nothing has come by %s", name)
 		}

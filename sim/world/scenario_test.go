@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 	"praetor/sim/scenario"
 )
 

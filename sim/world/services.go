@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/roster"
 	"praetor/sim/check"
 	"praetor/sim/kernel"

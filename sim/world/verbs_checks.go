@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/state"
 	"praetor/sim/scenario"
 )

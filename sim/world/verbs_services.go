@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/sim/check"

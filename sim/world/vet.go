@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/spelling"
+	"praetor/internal/lib/spelling"
 	"praetor/sim/check"
 	"praetor/sim/scenario"
 )

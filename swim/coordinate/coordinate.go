@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // pair is two clients that measure a round trip to each other.

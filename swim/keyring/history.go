@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // History records which keys have been removed, without containing them. It is

@@ -3,7 +3,7 @@ package keyring
 import (
 	"fmt"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // Op is an operation on a ring.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 const (

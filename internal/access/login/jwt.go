@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // jwt checks signed tokens.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // kubernetes asks an API server whose token it was given.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // Claims say who has logged in, by the names that binding rules use, such as

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 var (

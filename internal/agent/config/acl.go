@@ -10,7 +10,7 @@ import (
 
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/hcl"
+	"praetor/internal/lib/hcl"
 )
 
 // ACL is the configuration of access control.

@@ -3,7 +3,7 @@ package config
 import (
 	"time"
 
-	"praetor/internal/hcl"
+	"praetor/internal/lib/hcl"
 	"praetor/internal/state"
 )
 

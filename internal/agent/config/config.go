@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"time"
 
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )

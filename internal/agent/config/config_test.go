@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"testing"
 
-	"praetor/internal/agent/services/local"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
+	"praetor/internal/local"
 )
 
 // machine is the simulated machine of a script: files in memory, a name,

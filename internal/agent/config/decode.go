@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/hcl"
-	"praetor/internal/redact"
-	"praetor/internal/spelling"
+	"praetor/internal/lib/hcl"
+	"praetor/internal/lib/redact"
+	"praetor/internal/lib/spelling"
 )
 
 // maxErrors is the number of problems that are reported for one file.

@@ -9,10 +9,10 @@ import (
 
 	"praetor/api"
 	"praetor/catalog"
-	"praetor/internal/hcl"
-	"praetor/internal/redact"
-	"praetor/internal/spelling"
-	"praetor/internal/textfile"
+	"praetor/internal/lib/hcl"
+	"praetor/internal/lib/redact"
+	"praetor/internal/lib/spelling"
+	"praetor/internal/lib/textfile"
 )
 
 // Package api reads the fields of services and checks, in files as in requests.

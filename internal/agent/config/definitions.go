@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"praetor/internal/agent/services/definition"
-	"praetor/internal/agent/services/local"
-	"praetor/internal/hcl"
-	"praetor/internal/redact"
+	"praetor/internal/lib/hcl"
+	"praetor/internal/lib/redact"
+	"praetor/internal/local"
 )
 
 // service reads the value of "service", or one of "services". A value that does

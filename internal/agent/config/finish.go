@@ -13,7 +13,7 @@ import (
 	"unicode"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 )
 
 // option is a command-line flag with all its names.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/hcl"
+	"praetor/internal/lib/hcl"
 	"praetor/kv"
 )
 

@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"praetor/internal/hcl"
+	"praetor/internal/lib/hcl"
 )
 
 // unwrapped merges a list of objects into one. A repeated HCL block is such a

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/redact"
-	"praetor/internal/textfile"
+	"praetor/internal/lib/redact"
+	"praetor/internal/lib/textfile"
 	"praetor/kv"
 	"praetor/swim"
 )

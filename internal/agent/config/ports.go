@@ -8,7 +8,7 @@ import (
 	"net/netip"
 	"strconv"
 
-	"praetor/internal/hcl"
+	"praetor/internal/lib/hcl"
 )
 
 // port stores a port that can be turned off. As in Consul, 0 and all negative

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 )
 
 // reloadable are the settings that a running agent takes from changed files. A key

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"unicode/utf8"
 
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 )
 
 // secret marks a setting whose value may contain a secret of any shape. No

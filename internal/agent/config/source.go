@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"praetor/internal/hcl"
+	"praetor/internal/lib/hcl"
 )
 
 // maxFile limits one file, in bytes.

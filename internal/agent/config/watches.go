@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"praetor/internal/hcl"
+	"praetor/internal/lib/hcl"
 )
 
 // Watch runs a command, or sends an HTTP request, whenever something has

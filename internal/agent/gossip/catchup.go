@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"praetor/internal/agent/durable"
-	"praetor/internal/network"
-	"praetor/internal/wire"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/wire"
 	"praetor/swim/keyring"
 )
 

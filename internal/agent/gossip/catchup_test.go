@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 	"praetor/swim/keyring"
 )
 

@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"praetor/internal/loopback"
-	"praetor/internal/network"
+	"praetor/internal/dev/loopback"
+	"praetor/internal/lib/network"
 	"praetor/swim"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/limit"
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )

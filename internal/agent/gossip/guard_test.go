@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"praetor/internal/network"
-	"praetor/internal/wire"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/wire"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"praetor/internal/agent/loop"
-	"praetor/internal/loopback"
+	"praetor/internal/dev/loopback"
 	"praetor/swim"
 )
 

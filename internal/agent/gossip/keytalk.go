@@ -7,8 +7,8 @@ import (
 	"net"
 	"net/netip"
 
-	"praetor/internal/network"
-	"praetor/internal/wire"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/wire"
 	"praetor/swim/keyring"
 )
 

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"testing"
 
-	"praetor/internal/loopback"
+	"praetor/internal/dev/loopback"
 	"praetor/swim"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"praetor/internal/agent/loop"
 	"praetor/internal/driver/join"
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
 	"praetor/swim"
 	"praetor/swim/coordinate"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"praetor/internal/agent/loop"
-	"praetor/internal/loopback"
-	"praetor/internal/network"
+	"praetor/internal/dev/loopback"
+	"praetor/internal/lib/network"
 	"praetor/swim"
 )
 

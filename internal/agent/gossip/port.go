@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"praetor/internal/agent/limit"
-	"praetor/internal/network"
-	"praetor/internal/wire"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/wire"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )

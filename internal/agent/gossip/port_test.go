@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
-	"praetor/internal/loopback"
-	"praetor/internal/network"
+	"praetor/internal/dev/loopback"
+	"praetor/internal/lib/network"
 	"praetor/swim"
 	"praetor/swim/keyring"
 	"praetor/swim/nettest"

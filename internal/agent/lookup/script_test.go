@@ -21,7 +21,7 @@ import (
 	"praetor/catalog"
 	"praetor/dns"
 	"praetor/internal/agent/lookup"
-	"praetor/internal/script"
+	"praetor/internal/dev/script"
 )
 
 // TestScripts runs testdata/*.txt on three datacenters, each with one server. The

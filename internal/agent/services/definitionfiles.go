@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/durable"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // Definitions that were registered over HTTP are kept in these folders of the

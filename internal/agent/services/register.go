@@ -11,7 +11,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/services/definition"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 var _ api.Registry = (*Registry)(nil)

@@ -13,10 +13,10 @@ import (
 	"praetor/internal/access"
 	"praetor/internal/acl"
 	"praetor/internal/agent/loop"
-	"praetor/internal/agent/services/local"
 	"praetor/internal/agent/services/probe"
-	"praetor/internal/entropy"
-	"praetor/internal/network"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/network"
+	"praetor/internal/local"
 	"praetor/internal/state"
 )
 

@@ -9,7 +9,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/access"
 	"praetor/internal/acl"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 	"praetor/internal/state"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/durable"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // fileReports is the file in the data directory that keeps the state of the TTL

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"praetor/internal/redact"
+	"praetor/internal/lib/redact"
 )
 
 // LogStream lets clients listen to the agent's log, each at its own level. The

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"praetor/api"
-	"praetor/internal/metric"
+	"praetor/internal/lib/metric"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/raft"

@@ -13,9 +13,9 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/acl"
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/wire"
 	"praetor/internal/state"
-	"praetor/internal/wire"
 	"praetor/swim/coordinate"
 )
 

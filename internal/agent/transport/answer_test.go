@@ -5,7 +5,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"praetor/internal/entropy"
+	"praetor/internal/lib/entropy"
 )
 
 // A key may be any text, so the path of a forwarded request must arrive

@@ -15,9 +15,9 @@ import (
 	"praetor/catalog"
 	"praetor/dns"
 	"praetor/internal/access"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/lib/wire"
+	"praetor/internal/local"
 	"praetor/internal/state"
-	"praetor/internal/wire"
 	"praetor/swim/coordinate"
 )
 

@@ -10,8 +10,8 @@ import (
 	"net/netip"
 	"time"
 
+	"praetor/internal/lib/wire"
 	"praetor/internal/wan"
-	"praetor/internal/wire"
 )
 
 const maxBindings = 4 << 20 // bytes in a wan.Message

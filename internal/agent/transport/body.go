@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"praetor/internal/agent/transport/mux"
-	"praetor/internal/slowlock"
+	"praetor/internal/lib/slowlock"
 )
 
 // bufferBody reads the body of a short request into memory, so that each

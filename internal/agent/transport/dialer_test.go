@@ -4,7 +4,7 @@ import (
 	"net"
 	"net/netip"
 
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // plain connects over the system's network, without TLS.

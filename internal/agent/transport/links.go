@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"praetor/internal/lib/wire"
 	"praetor/internal/server"
-	"praetor/internal/wire"
 	"praetor/raft"
 )
 

@@ -12,8 +12,8 @@ import (
 	"net"
 	"testing"
 
+	"praetor/internal/lib/wire"
 	"praetor/internal/server"
-	"praetor/internal/wire"
 	"praetor/raft"
 )
 

@@ -15,9 +15,9 @@ import (
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
+	"praetor/internal/lib/wire"
 	"praetor/internal/server"
 	"praetor/internal/wan"
-	"praetor/internal/wire"
 	"praetor/raft"
 )
 

@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"testing"
 
+	"praetor/internal/lib/wire"
 	"praetor/internal/server"
-	"praetor/internal/wire"
 	"praetor/raft"
 )
 

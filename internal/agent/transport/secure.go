@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"praetor/internal/agent/trust"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
 )
 
 // A Greeter begins a new connection to the server at addr, and selects the

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"praetor/internal/early"
+	"praetor/internal/lib/early"
 	"praetor/internal/roster"
 	"praetor/internal/state"
 )

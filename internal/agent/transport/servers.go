@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"praetor/dns"
-	"praetor/internal/agent/services/local"
 	"praetor/internal/driver/forward"
+	"praetor/internal/local"
 	"praetor/internal/roster"
 	"praetor/internal/state"
 	"praetor/swim"

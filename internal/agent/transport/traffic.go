@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/metric"
+	"praetor/internal/lib/metric"
 	"praetor/internal/state"
 )
 

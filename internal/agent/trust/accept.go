@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 const (

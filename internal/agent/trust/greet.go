@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
+	"praetor/internal/lib/wire"
 	"praetor/internal/roster"
-	"praetor/internal/wire"
 	"praetor/swim/keyring"
 )
 

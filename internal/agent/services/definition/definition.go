@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"praetor/api"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // Service converts and normalizes a service with its checks. The warnings say

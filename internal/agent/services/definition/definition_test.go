@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"praetor/api"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 func TestTheFieldsOfADefinitionDetermineTheKindOfItsCheck(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // nodeAlias takes the worst status among the checks of a node and of one of its

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 func TestAnAliasFollowsAnotherNode(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // dockerCheck runs a command in a container. Its exit code is the status, as

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // frame returns a frame of a container's output.

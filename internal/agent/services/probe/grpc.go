@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
+	"praetor/internal/local"
 )
 
 // grpcCheck asks the standard gRPC health service (grpc.health.v1.Health). gRPC

@@ -10,8 +10,8 @@ import (
 	"net"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
+	"praetor/internal/local"
 )
 
 // h2pingCheck sends an HTTP/2 PING frame and waits for its echo. This shows

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 func TestAnHTTP2ServerEchoesThePing(t *testing.T) {

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
-	"praetor/internal/network"
-	"praetor/internal/redact"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/redact"
+	"praetor/internal/local"
 )
 
 // maxHeaders is the largest size of an answer's header, in bytes.

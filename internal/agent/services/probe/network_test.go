@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
-	"praetor/internal/network"
+	"praetor/internal/lib/network"
+	"praetor/internal/local"
 )
 
 var system = prober{net: network.System}

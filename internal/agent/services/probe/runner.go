@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
-	"praetor/internal/entropy"
-	"praetor/internal/network"
-	"praetor/internal/redact"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/network"
+	"praetor/internal/lib/redact"
+	"praetor/internal/local"
 )
 
 // Disabled is the output of a script check that is not allowed to run.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // recorder records the reports of a Runner with their times.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 // killGrace is how long to wait for processes that a kill does not reach,

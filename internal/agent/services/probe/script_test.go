@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"praetor/catalog"
-	"praetor/internal/agent/services/local"
+	"praetor/internal/local"
 )
 
 func sh(command string) *local.Probe {

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // ErrTooLong says that an answer is longer than MaxAnswer. The server has

@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // The limits of requests and answers.

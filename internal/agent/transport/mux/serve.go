@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"praetor/internal/wire"
+	"praetor/internal/lib/wire"
 )
 
 // maxUnderWay is how many requests of one connection may be under way at the

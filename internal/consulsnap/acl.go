@@ -1,0 +1,151 @@
+package consulsnap
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"praetor/internal/access/login"
+	"praetor/internal/acl"
+)
+
+// readACL takes over tokens with their secrets, and what belongs to them. Each
+// kind comes after those that it links to.
+func (r *reader) readACL() {
+	r.state.ACL = acl.New()
+	for _, k := range []struct {
+		kind kind
+		read func(fields)
+	}{{policyKind, r.readPolicy}, {roleKind, r.readRole}, {methodKind, r.readMethod}, {bindingKind, r.readBinding}, {tokenKind, r.readToken}} {
+		for _, record := range r.records[k.kind] {
+			if f := decode(record); !r.elsewhere(f, f.text("Name")) {
+				k.read(f)
+			}
+		}
+	}
+	if len(acl.All[*acl.Token](r.state.ACL, nil)) > 1 { // the bootstrap is used up
+		r.state.ACL.Bootstrap = r.index
+		r.chooseFirst()
+	}
+}
+
+// chooseFirst names the token that servers with -secure write to management.token. Consul
+// does not record its first token, so this is the oldest management token that does not
+// expire, a global one if possible.
+func (r *reader) chooseFirst() {
+	s := r.state.ACL
+	manages := func(l acl.Link) bool { return l.ID == acl.ManagementID }
+	roleManages := func(l acl.Link) bool {
+		role := acl.Get[*acl.Role](s, l.ID, nil)
+		return role != nil && slices.ContainsFunc(role.Policies, manages)
+	}
+	tokens := slices.DeleteFunc(acl.All[*acl.Token](s, nil), func(t *acl.Token) bool {
+		return t.AccessorID == acl.AnonymousID || !t.ExpirationTime.IsZero() ||
+			!slices.ContainsFunc(t.Policies, manages) && !slices.ContainsFunc(t.Roles, roleManages)
+	})
+	if len(tokens) == 0 {
+		r.note("", "ACL tokens include no management token that does not expire: a new one needs the bootstrap reset file")
+		return
+	}
+	slices.SortStableFunc(tokens, func(a, b *acl.Token) int { return a.CreateTime.Compare(b.CreateTime) })
+	global := slices.IndexFunc(tokens, func(t *acl.Token) bool { return !t.Local })
+	s.First = tokens[max(global, 0)].AccessorID
+}
+
+// keep stores a row. It reports whether the row is valid here.
+func (r *reader) keep(op acl.Op, row acl.Row) bool {
+	next, _, err := r.state.ACL.Apply(r.index, acl.Put(op, row))
+	if err != nil {
+		r.note(acl.RefOf(row).ID, "ACL %s left out: %v", row.Kind(), err)
+		return false
+	}
+	r.state.ACL = next
+	return true
+}
+
+// into fills a struct whose fields have Consul's names. It leaves out what has another form.
+func (f fields) into(v any) {
+	for _, name := range []string{"Hash", "CreateTime", "ExpirationTime", "MaxTokenTTL"} {
+		delete(f, name)
+	}
+	text, _ := json.Marshal(f)
+	_ = json.Unmarshal(text, v) // what is missing then, the store refuses
+}
+
+func (r *reader) readPolicy(f fields) {
+	p, op := new(acl.Policy), acl.OpCreate
+	f.into(p)
+	if builtIn := acl.Get[*acl.Policy](r.state.ACL, p.ID, nil); builtIn != nil {
+		p.Rules, op = builtIn.Rules, acl.OpUpdate
+	}
+	if _, err := acl.Parse("", p.Rules); err != nil { // without it, its tokens might do more
+		r.note(p.Name, "ACL policy denies everything until its rules are mended: %v", err)
+		p.Rules = acl.Everything(acl.Deny) + "# " + strings.ReplaceAll(p.Rules, "\n", "\n# ")
+	}
+	r.keep(op, p)
+}
+
+func (r *reader) readRole(f fields) {
+	role := new(acl.Role)
+	f.into(role)
+	role.Policies = acl.CurrentLinks[*acl.Policy](r.state.ACL, role.Policies)
+	r.keep(acl.OpCreate, role)
+}
+
+func (r *reader) readMethod(f fields) {
+	m := new(acl.AuthMethod)
+	if ttl := f.duration("MaxTokenTTL"); ttl > 0 {
+		m.MaxTokenTTL = ttl.String()
+	}
+	login.FromConsul(f.inner("Config"))
+	if f.into(m); m.Type != "jwt" && m.Type != "kubernetes" {
+		r.note(m.Name, "ACL auth method left out: only the types jwt and kubernetes are here")
+		return
+	}
+	// It stays even if it cannot work, for the sake of its binding rules and tokens.
+	if err := login.Check(m.Type, m.Config); r.keep(acl.OpCreate, m) && err != nil {
+		r.note(m.Name, "ACL auth method does not work as in Consul until it is updated: %v", err)
+	}
+}
+
+func (r *reader) readBinding(f fields) {
+	b := new(acl.BindingRule)
+	if f.into(b); r.keep(acl.OpCreate, b) {
+		r.checkBinding(b)
+	}
+}
+
+// checkBinding reports a binding rule that fails on its auth method's example claims.
+func (r *reader) checkBinding(b *acl.BindingRule) {
+	m := acl.Get[*acl.AuthMethod](r.state.ACL, b.AuthMethod, nil)
+	method, err := login.New(nil, m.Type, m.Config)
+	if err != nil {
+		return // readMethod has reported it
+	}
+	if _, err := login.Selects(method, b.Selector, method.Example()); err != nil {
+		r.note(b.ID, "ACL binding rule cannot be evaluated, so every login with %s is denied until it is updated: %v", m.Name, err)
+	} else if err := b.Bind(new(acl.Token), r.state.ACL, "dc1", method.Example().Values); err != nil { // any datacenter will do
+		r.note(b.ID, "ACL binding rule cannot be evaluated, so the logins with %s that it selects are denied until it is updated: %v", m.Name, err)
+	}
+}
+
+func (r *reader) readToken(f fields) {
+	t, op := &acl.Token{CreateTime: f.time("CreateTime"), ExpirationTime: f.time("ExpirationTime")}, acl.OpCreate
+	f.into(t)
+	t.Policies, t.Roles = acl.CurrentLinks[*acl.Policy](r.state.ACL, t.Policies), acl.CurrentLinks[*acl.Role](r.state.ACL, t.Roles)
+	if t.AccessorID == acl.AnonymousID {
+		op = acl.OpUpdate
+	}
+	if t.AccessorID == "" || f.text("Rules") != "" || f.text("Type") == "client" {
+		r.note(t.AccessorID, "ACL token left out: it has the form from before Consul 1.4")
+	} else if r.keep(op, t) {
+		r.note("", "ACL token taken over: it protects nothing unless the agents have acl.enabled")
+	}
+}
+
+// time returns a time, or the zero time.
+func (f fields) time(name string) (t time.Time) {
+	_ = t.UnmarshalBinary([]byte(f.text(name)))
+	return t.UTC()
+}

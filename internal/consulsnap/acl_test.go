@@ -1,0 +1,41 @@
+package consulsnap
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"praetor/internal/acl"
+)
+
+func TestTokensAreThoseThatConsulListed(t *testing.T) {
+	saved, _ := sample(t, "acl")
+	s, err := Read(saved)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var want struct {
+		Tokens []*acl.Token `json:"acl_tokens"`
+		Roles  []*acl.Role  `json:"acl_roles"`
+	}
+	text, _ := os.ReadFile(filepath.Join(samples, "acl.json"))
+	if err := json.Unmarshal(text, &want); err != nil || len(want.Tokens) == 0 {
+		t.Fatalf("the sample has no tokens: %v", err)
+	}
+	same := cmp.Options{cmpopts.IgnoreTypes(acl.Stamp{}), cmpopts.IgnoreUnexported(acl.Grants{}), cmpopts.EquateEmpty()}
+	for _, token := range want.Tokens {
+		if d := cmp.Diff(token, s.ACL.BySecret(token.SecretID, nil), same); d != "" && token.AccessorID != acl.AnonymousID {
+			t.Error(d)
+		}
+	}
+	if d := cmp.Diff(want.Roles, acl.All[*acl.Role](s.ACL, nil), same); d != "" {
+		t.Error(d)
+	}
+	if s.ACL.Bootstrap == 0 || s.ACL.First == "" || len(acl.All[*acl.BindingRule](s.ACL, nil)) != 1 {
+		t.Errorf("anybody can bootstrap, there is no first token, or the binding rule is lost: %v", s.Notes)
+	}
+}

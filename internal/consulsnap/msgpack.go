@@ -1,0 +1,186 @@
+package consulsnap
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"time"
+)
+
+// maxDepth is how many lists and maps may stand inside each other.
+const maxDepth = 32
+
+var (
+	errShort = errors.New("it ends too early")
+	errDeep  = errors.New("its values are nested too deeply")
+	errByte  = errors.New("it has a byte that begins no value")
+)
+
+// msgpack reads values of the encoding that Consul's servers use: MessagePack as
+// it was when text and bytes were one kind. The first error sticks, and all that
+// is read after it is nil.
+type msgpack struct {
+	b   []byte // what is left
+	err error
+}
+
+// take returns the next n bytes, which are part of the input.
+func (m *msgpack) take(n int) []byte {
+	if m.err == nil && (n < 0 || n > len(m.b)) {
+		m.err = errShort
+	}
+	if m.err != nil {
+		return nil
+	}
+	b := m.b[:n]
+	m.b = m.b[n:]
+	return b
+}
+
+// number returns the next n bytes as a whole number.
+func (m *msgpack) number(n int) uint64 {
+	var b [8]byte
+	copy(b[8-n:], m.take(n))
+	return binary.BigEndian.Uint64(b[:])
+}
+
+// value returns the next value: nil, a bool, int64, uint64, float64, string, []any
+// or map[string]any. A map's keys that are no text are left out with their values.
+func (m *msgpack) value(depth int) any {
+	if depth > maxDepth && m.err == nil {
+		m.err = errDeep
+	}
+	switch c := byte(m.number(1)); {
+	case m.err != nil:
+		return nil
+	case c < 0x80:
+		return uint64(c)
+	case c < 0x90:
+		return m.fields(int(c&0x0f), depth)
+	case c < 0xa0:
+		return m.list(int(c&0x0f), depth)
+	case c < 0xc0:
+		return string(m.take(int(c & 0x1f)))
+	case c >= 0xe0:
+		return int64(int8(c))
+	case c == 0xc0:
+		return nil
+	case c == 0xc2, c == 0xc3:
+		return c == 0xc3
+	case c >= 0xc4 && c <= 0xc6: // bytes, of newer encoders
+		return string(m.take(int(m.number(1 << (c - 0xc4)))))
+	case c >= 0xc7 && c <= 0xc9: // extensions: a length, a type, and what nobody here knows
+		m.take(int(m.number(1<<(c-0xc7))) + 1)
+	case c == 0xca:
+		return float64(math.Float32frombits(uint32(m.number(4))))
+	case c == 0xcb:
+		return math.Float64frombits(m.number(8))
+	case c >= 0xcc && c <= 0xcf:
+		return m.number(1 << (c - 0xcc))
+	case c >= 0xd0 && c <= 0xd3:
+		size := 1 << (c - 0xd0)
+		return int64(m.number(size)<<(64-8*size)) >> (64 - 8*size)
+	case c >= 0xd4 && c <= 0xd8:
+		m.take(1<<(c-0xd4) + 1)
+	case c >= 0xd9 && c <= 0xdb:
+		return string(m.take(int(m.number(1 << (c - 0xd9)))))
+	case c == 0xdc, c == 0xdd:
+		return m.list(int(m.number(2<<(c-0xdc))), depth)
+	case c == 0xde, c == 0xdf:
+		return m.fields(int(m.number(2<<(c-0xde))), depth)
+	default:
+		m.err = errByte
+	}
+	return nil
+}
+
+func (m *msgpack) list(n, depth int) []any {
+	var list []any
+	for ; n > 0 && m.err == nil; n-- {
+		list = append(list, m.value(depth+1))
+	}
+	return list
+}
+
+func (m *msgpack) fields(n, depth int) map[string]any {
+	f := map[string]any{}
+	for ; n > 0 && m.err == nil; n-- {
+		key := m.value(depth + 1)
+		value := m.value(depth + 1)
+		if name, ok := key.(string); ok {
+			f[name] = value
+		}
+	}
+	return f
+}
+
+// fields are those of a record, by the name of the Go field. What is missing, nil
+// or of another kind is zero.
+type fields map[string]any
+
+func get[T any](f fields, name string) T {
+	v, _ := f[name].(T)
+	return v
+}
+
+func (f fields) text(name string) string  { return get[string](f, name) }
+func (f fields) flag(name string) bool    { return get[bool](f, name) }
+func (f fields) list(name string) []any   { return get[[]any](f, name) }
+func (f fields) inner(name string) fields { return get[map[string]any](f, name) }
+
+// count returns a whole number.
+func (f fields) count(name string) uint64 {
+	if n, ok := f[name].(int64); ok {
+		return uint64(n)
+	}
+	return get[uint64](f, name)
+}
+
+func (f fields) int(name string) int                { return int(f.count(name)) }
+func (f fields) duration(name string) time.Duration { return time.Duration(f.count(name)) }
+
+// texts returns a list of texts.
+func (f fields) texts(name string) (all []string) {
+	for _, v := range f.list(name) {
+		s, _ := v.(string)
+		all = append(all, s)
+	}
+	return all
+}
+
+// pairs returns a map from text to text.
+func (f fields) pairs(name string) map[string]string {
+	inner := f.inner(name)
+	if len(inner) == 0 {
+		return nil
+	}
+	all := map[string]string{}
+	for k := range inner { // unordered: fills a map
+		all[k] = inner.text(k)
+	}
+	return all
+}
+
+// any reports whether one of the fields is set.
+func (f fields) any(names ...string) bool {
+	for _, name := range names {
+		switch v := f[name].(type) {
+		case nil:
+		case []any:
+			if len(v) > 0 {
+				return true
+			}
+		case map[string]any:
+			for inner := range v { // unordered: any will do
+				if fields(v).any(inner) {
+					return true
+				}
+			}
+		default:
+			if v != any("") && v != any(false) && v != any(uint64(0)) && v != any(float64(0)) {
+				return true
+			}
+		}
+	}
+	return false
+}

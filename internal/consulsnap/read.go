@@ -1,0 +1,136 @@
+package consulsnap
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"praetor/catalog"
+	"praetor/internal/acl"
+	"praetor/internal/state"
+	"praetor/kv"
+)
+
+// Imported is the key of the metadata that a node has whose agent has not moved
+// yet. An agent that joins under the node's name takes the node over, without it.
+const Imported = "imported-from"
+
+// FailedCheck is the ID of a critical check on a node that had failed in the old
+// cluster. It cannot be serfHealth, which marks the nodes that gossip knows. The node's
+// agent removes it when it returns, like every check that it does not define.
+const FailedCheck = "imported-serfHealth"
+
+// State is what a cluster can go on with.
+type State struct {
+	Index     uint64 // of Consul's log; all that is here is as new as that
+	KV        *kv.State
+	Catalog   *catalog.State
+	ACL       *acl.State
+	Autopilot *state.AutopilotConfig // nil: it was never set
+	Notes     []state.Note           // what was not taken over as it was
+}
+
+// reader makes the stores of the records.
+type reader struct {
+	index   uint64
+	records map[kind][][]byte
+	catalog *catalog.Txn
+	nodes   map[string]*node // by name in lower case
+	notes   state.Report
+	state   State
+}
+
+// Read makes a State of one that Consul has saved. It fails only if the state is
+// damaged, or of another program.
+func Read(saved []byte) (*State, error) {
+	index, records, err := split(saved)
+	if err != nil {
+		return nil, err
+	}
+	r := &reader{
+		index: max(index, 1), records: records, catalog: catalog.New().Txn(),
+		nodes: map[string]*node{}, notes: state.Report{},
+	}
+	r.readCatalog()
+	entries := r.readKeys()
+	r.readQueries()
+	r.readACL()
+	if r.state.KV, err = kv.Import(entries); err != nil {
+		return nil, fmt.Errorf("consul: %w", err)
+	}
+	for _, record := range records[autopilotKind] {
+		f := decode(record)
+		r.state.Autopilot = &state.AutopilotConfig{
+			CleanupDeadServers: f.flag("CleanupDeadServers"), LastContactThreshold: f.duration("LastContactThreshold"),
+			MaxTrailingLogs: f.count("MaxTrailingLogs"), MinQuorum: f.count("MinQuorum"),
+			ServerStabilizationTime: f.duration("ServerStabilizationTime"),
+		}
+	}
+	for k, all := range records { // unordered: fills a map
+		if strings.IndexByte(taken+unmissed, byte(k)) < 0 {
+			what := k.String() + " left out: " + k.loss()
+			r.notes[what] = state.Note{What: what, Count: r.notes[what].Count + len(all)}
+		}
+	}
+	r.state.Index, r.state.Catalog = r.index, r.catalog.Commit()
+	r.state.Notes = r.notes.Notes()
+	return &r.state, nil
+}
+
+// note counts something that was not taken over as it was.
+func (r *reader) note(name, format string, args ...any) {
+	r.notes.Add(name, fmt.Sprintf(format, args...))
+}
+
+// elsewhere reports whether a record belongs to a tenant of Consul Enterprise or to
+// another cluster, whose names may be those of something here.
+func (r *reader) elsewhere(f fields, name string) bool {
+	tenant := cmp.Or(f.text("Partition"), f.text("Namespace"))
+	switch {
+	case f.text("PeerName") != "":
+		r.note(name, "record of another cluster left out")
+	case tenant != "" && tenant != "default":
+		r.note(name, "record of a namespace or partition left out: only the default one is taken over")
+	default:
+		return false
+	}
+	return true
+}
+
+// readKeys returns the entries of the key/value store.
+func (r *reader) readKeys() (entries []*kv.Entry) {
+	seen := map[string]bool{}
+	for _, record := range r.records[keyKind] {
+		f := decode(record)
+		e := &kv.Entry{
+			Key: f.text("Key"), Value: []byte(f.text("Value")), Flags: f.count("Flags"), LockIndex: f.count("LockIndex"),
+			CreateIndex: r.index, ModifyIndex: r.index,
+		}
+		if len(e.Value) == 0 {
+			e.Value = nil
+		}
+		if r.elsewhere(f, e.Key) || seen[e.Key] {
+			continue
+		}
+		if err := (kv.Command{Key: e.Key, Value: e.Value}).Validate(); err != nil {
+			r.note(e.Key, "key left out: %v", reason(err))
+			continue
+		}
+		if f.text("Session") != "" {
+			r.note(e.Key, "key unlocked: its holder has to take the lock again, with a session of this cluster")
+		}
+		seen[e.Key] = true
+		entries = append(entries, e)
+	}
+	return entries
+}
+
+// reason returns what is wrong with a key, without the key.
+func reason(err error) string {
+	if errors.Is(err, kv.ErrTooLarge) {
+		return fmt.Sprintf("a key has at most %d bytes, a value %d", kv.MaxKey, kv.MaxValue)
+	}
+	s := err.Error()
+	return s[strings.LastIndex(s, ": ")+2:]
+}

@@ -1,0 +1,166 @@
+package consulsnap
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"praetor/api/archive"
+	"praetor/catalog"
+	"praetor/kv"
+)
+
+// samples are snapshots of a real Consul, and what its HTTP API said of the same
+// state. They lie beside the project; without them the tests have nothing to read.
+const samples = "../../../shared/consul-snapshots"
+
+// answers are what Consul's HTTP API said.
+type answers struct {
+	KV       []*kv.Entry
+	Nodes    []*catalog.Node
+	Services map[string][]*catalog.Service
+	Checks   []check
+	Queries  []*catalog.Query
+}
+
+type check struct {
+	Node, CheckID, Status, Output string
+	Definition                    map[string]any
+}
+
+// sample returns the state in a snapshot, and what the API said of it.
+func sample(t testing.TB, name string) ([]byte, answers) {
+	t.Helper()
+	file, err := os.Open(filepath.Join(samples, name+".snap"))
+	if errors.Is(err, os.ErrNotExist) {
+		t.Skip("there are no samples of Consul's snapshots here")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	_, state, err := archive.Read(file, 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(filepath.Join(samples, name+".json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var a answers
+	if err := json.Unmarshal(text, &a); err != nil {
+		t.Fatal(err)
+	}
+	return state, a
+}
+
+func TestSamplesAreTakenOver(t *testing.T) {
+	for _, name := range []string{"small", "acl", "many"} {
+		t.Run(name, func(t *testing.T) {
+			state, want := sample(t, name)
+			s, err := Read(state)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range s.Notes {
+				t.Log(n)
+			}
+			compareKeys(t, s, want)
+			compareCatalog(t, s, want)
+		})
+	}
+}
+
+var anyIndex = cmpopts.IgnoreFields(kv.Entry{}, "CreateIndex", "ModifyIndex", "Session")
+
+func compareKeys(t *testing.T, s *State, want answers) {
+	for _, e := range want.KV {
+		if strings.Contains(e.Key, "\ufffd") {
+			continue // a key that is not UTF-8, which is left out
+		}
+		got, _ := s.KV.Get(e.Key, nil)
+		if d := cmp.Diff(e, got, anyIndex, cmpopts.EquateEmpty()); d != "" {
+			t.Errorf("%.40s: %s", e.Key, d)
+		}
+		if got != nil && got.Session != "" && got.Session != e.Session {
+			t.Errorf("%s is locked by %q, not by %q", e.Key, got.Session, e.Session)
+		}
+	}
+}
+
+// noIndexes compares rows of the catalog.
+var noIndexes = cmp.Options{
+	cmpopts.EquateEmpty(),
+	cmpopts.IgnoreFields(catalog.Service{}, "CreateIndex", "ModifyIndex"),
+	cmpopts.IgnoreFields(catalog.Query{}, "CreateIndex", "ModifyIndex", "Token"),
+}
+
+func compareCatalog(t *testing.T, s *State, want answers) {
+	agents := map[string]bool{}
+	for _, c := range want.Checks {
+		if c.CheckID == catalog.SerfHealth {
+			agents[c.Node] = true
+			continue
+		}
+		n, _ := s.Catalog.Node(c.Node, nil)
+		got := s.Catalog.Check(n.Node, c.CheckID)
+		var definition map[string]any
+		if got.Definition != "" {
+			if err := json.Unmarshal([]byte(got.Definition), &definition); err != nil {
+				t.Error(err)
+			}
+		}
+		if got.Status != c.Status || !strings.HasPrefix(c.Output, got.Output) || !cmp.Equal(definition, c.Definition, cmpopts.EquateEmpty()) {
+			t.Errorf("check %s on %s is %+v, expected %+v", c.CheckID, c.Node, got, c)
+		}
+	}
+	for _, n := range want.Nodes {
+		got, services, _ := s.Catalog.NodeServices(n.Node, nil)
+		if got == nil || got.Address != n.Address || got.ID != n.ID || agents[n.Node] != (got.Meta[Imported] != "") {
+			t.Errorf("node %s is %+v, and was an agent: %v", n.Node, got, agents[n.Node])
+		}
+		expected := slices.DeleteFunc(want.Services[n.Node], func(s *catalog.Service) bool { return s.ID == "consul" })
+		for _, s := range expected {
+			delete(s.TaggedAddresses, "consul-virtual") // leads into the mesh
+		}
+		if d := cmp.Diff(expected, services, noIndexes); d != "" {
+			t.Errorf("services of %s: %s", n.Node, d)
+		}
+	}
+	for _, q := range want.Queries {
+		got, _ := s.Catalog.Query(q.ID, nil)
+		if d := cmp.Diff(q, got, noIndexes); d != "" && got != nil {
+			t.Errorf("query %s: %s", q.Name, d)
+		}
+	}
+}
+
+func TestWhatIsNoStateIsRefused(t *testing.T) {
+	state := append([]byte(prefix), 7, 29, 0xc0)
+	if _, err := Read(state); err != nil {
+		t.Errorf("the smallest state: %v", err)
+	}
+	for _, bad := range [][]byte{nil, []byte("praetor"), state[:len(state)-1], append(bytes.Clone(state), 2, 0xc0), append(bytes.Clone(state), 2, 0xc1), append(bytes.Clone(state), 2, 0xdb, 0xff)} {
+		if _, err := Read(bad); err == nil {
+			t.Errorf("%q was read", bad)
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add([]byte(prefix + "\x07\x02\x82\xa3Key\xa1a\xa5Value\xc0\x1d\xc0"))
+	f.Add([]byte(prefix + "\x07\x00\x83\xa4Node\xa1n\xa7Address\xa1a\xa5Check\x81\xa7CheckID\xaaserfHealth\x1d\xc0"))
+	f.Fuzz(func(t *testing.T, state []byte) {
+		if s, err := Read(state); err == nil && (s.KV == nil || s.Catalog == nil) {
+			t.Error("there is no error, and no state")
+		}
+	})
+}

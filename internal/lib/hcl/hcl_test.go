@@ -1,0 +1,131 @@
+package hcl
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"praetor/internal/dev/script"
+)
+
+// plain returns the value as encoding/json reads it.
+func plain(t *testing.T, text []byte) (out any) {
+	t.Helper()
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	if err := d.Decode(&out); err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return out
+}
+
+// TestLanguage shows texts as JSON.
+func TestLanguage(t *testing.T) {
+	script.Run(t, "testdata/language.txt", func(c script.Command) string {
+		v, err := Parse([]byte(c.Input))
+		var e *Error
+		if errors.As(err, &e) {
+			before := c.Input[:e.At]
+			return fmt.Sprintf("%d:%d: %v", strings.Count(before, "\n")+1, e.At-strings.LastIndexByte(before, '\n'), err)
+		}
+		b, err := json.MarshalIndent(v, "", " ")
+		if err != nil {
+			return err.Error()
+		}
+		return string(b)
+	})
+}
+
+// TestJSONIsRead holds the parser against encoding/json, which reads the same
+// texts.
+func TestJSONIsRead(t *testing.T) {
+	for seed := range uint64(2000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		text, err := json.Marshal(map[string]any{"a": randomValue(r, 5), "b c": randomValue(r, 5)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		v, err := Parse(text)
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		back, err := json.Marshal(v)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if d := cmp.Diff(plain(t, text), plain(t, back)); d != "" {
+			t.Fatalf("%s\n%s", text, d)
+		}
+	}
+}
+
+func randomValue(r *rand.Rand, depth int) any {
+	switch n := r.IntN(8); {
+	case n == 0:
+		return nil
+	case n == 1:
+		return r.IntN(2) == 0
+	case n == 2:
+		return r.Int64() - r.Int64()
+	case n == 3:
+		return float64(r.IntN(1000)) / 8
+	case n < 6 || depth == 0:
+		return string([]rune{rune(r.IntN(0xd800)), '"', '\\', rune(r.IntN(128)), '$', '{', '"', rune(0x1f600 + r.IntN(50))}[:r.IntN(9)])
+	case n == 6:
+		list := make([]any, r.IntN(4))
+		for i := range list {
+			list[i] = randomValue(r, depth-1)
+		}
+		return list
+	}
+	object := map[string]any{}
+	for i := range r.IntN(4) {
+		object[fmt.Sprint("key ", i, "\n")] = randomValue(r, depth-1)
+	}
+	return object
+}
+
+// FuzzParse looks for texts that make the parser panic, or point outside of
+// the text.
+func FuzzParse(f *testing.F) {
+	f.Add([]byte("a { b \"c\" { d = <<-E\n  x\n  E\n e = [1, -0x2, {}] } } # f"))
+	f.Add([]byte(`{"a": [null, "\u00e4\ud83d\ude00 ${"x"}"]}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		v, err := Parse(text)
+		var e *Error
+		switch {
+		case errors.As(err, &e) && (e.At < 0 || e.At > len(text)):
+			t.Errorf("the error is at %d of %d", e.At, len(text))
+		case err == nil:
+			within(t, v, len(text))
+		}
+	})
+}
+
+func within(t *testing.T, v *Value, size int) {
+	if v.At < 0 || v.At > size {
+		t.Errorf("a value is at %d of %d", v.At, size)
+	}
+	for _, item := range v.Items {
+		within(t, item, size)
+	}
+	for _, m := range v.Members {
+		within(t, m.Value, size)
+	}
+}
+
+func BenchmarkParse(b *testing.B) {
+	text := []byte(strings.Repeat("services {\n  name = \"web\"\n  port = 80\n  check {\n    http = \"http://localhost/\"\n    interval = \"10s\"\n  }\n}\n", 1000))
+	b.SetBytes(int64(len(text)))
+	for b.Loop() {
+		if _, err := Parse(text); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,222 @@
+package memnet
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"praetor/internal/lib/network"
+)
+
+// A Host is the network as one process sees it. It is valid until Kill or PowerOff.
+type Host struct {
+	net  *Net
+	addr netip.Addr
+
+	dead      bool
+	listeners map[uint16]*listener
+	udp       map[uint16]*packetConn
+	conns     []*conn // open TCP connections
+}
+
+var _ network.Network = (*Host)(nil)
+
+// Boot starts a process on the machine with this address, and powers the machine on
+// if necessary. An earlier process must have been ended with Kill or PowerOff.
+func (n *Net) Boot(addr netip.Addr) *Host {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if old := n.hosts[addr]; old != nil && !old.dead {
+		panic("memnet: " + addr.String() + " is already running")
+	}
+	n.hosts[addr] = &Host{net: n, addr: addr, listeners: map[uint16]*listener{}, udp: map[uint16]*packetConn{}}
+	return n.hosts[addr]
+}
+
+// Kill closes all sockets, as the kernel does when a process exits. The machine stays
+// up and refuses connections.
+func (h *Host) Kill() {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	h.closeAll()
+}
+
+// PowerOff closes all sockets without notifying their peers. Packets for the machine
+// are dropped until the next Boot.
+func (h *Host) PowerOff() {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	if h.powered() {
+		delete(h.net.hosts, h.addr)
+	}
+	for _, c := range h.conns {
+		c.fail(syscall.ECONNABORTED)
+	}
+	h.closeAll()
+}
+
+func (h *Host) powered() bool { return h.net.hosts[h.addr] == h }
+
+func (h *Host) closeAll() {
+	h.dead = true
+	for _, c := range slices.Clone(h.conns) {
+		c.close()
+	}
+	for _, l := range h.listeners {
+		l.close()
+	}
+	for _, p := range h.udp {
+		p.close()
+	}
+}
+
+// LookupNetIP implements network.Network. It knows the names given to [Net.SetName].
+func (h *Host) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
+	if addr, err := netip.ParseAddr(host); err == nil {
+		return []netip.Addr{addr}, nil
+	}
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	if addrs := h.net.names[host]; len(addrs) > 0 {
+		return slices.Clone(addrs), nil
+	}
+	return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+}
+
+// resolve turns "host:port" into an address.
+func (h *Host) resolve(address string) (netip.AddrPort, error) {
+	host, service, err := net.SplitHostPort(address)
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	port, err := strconv.ParseUint(service, 10, 16)
+	if err != nil {
+		return netip.AddrPort{}, &net.AddrError{Err: "invalid port", Addr: service}
+	}
+	addrs, err := h.LookupNetIP(context.Background(), "ip", host)
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	return netip.AddrPortFrom(addrs[0], uint16(port)), nil
+}
+
+// DialContext implements network.Network for "tcp" and "udp".
+func (h *Host) DialContext(ctx context.Context, network, address string) (c net.Conn, err error) {
+	to, err := h.resolve(address)
+	switch {
+	case err != nil:
+	case network == "tcp":
+		c, err = h.dialTCP(ctx, to)
+	case network == "udp":
+		c, err = h.openUDP(netip.AddrPortFrom(h.addr, 0), to)
+	default:
+		err = net.UnknownNetworkError(network)
+	}
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Addr: net.TCPAddrFromAddrPort(to), Err: err}
+	}
+	return c, nil
+}
+
+// firstEphemeral is the lowest port that is assigned to a socket which asks for none.
+const firstEphemeral = 32768
+
+// bind returns the local address for a new socket. The caller holds the mutex.
+func (h *Host) bind(want netip.AddrPort, inUse func(port uint16) bool) (netip.AddrPort, error) {
+	port := want.Port()
+	switch {
+	case h.dead:
+		return want, os.NewSyscallError("socket", syscall.ENETDOWN)
+	case !want.Addr().IsUnspecified() && want.Addr() != h.addr:
+		return want, os.NewSyscallError("bind", syscall.EADDRNOTAVAIL)
+	case inUse(port):
+		return want, os.NewSyscallError("bind", syscall.EADDRINUSE)
+	}
+	for port == 0 || inUse(port) {
+		h.net.port = max(h.net.port+1, firstEphemeral)
+		port = h.net.port
+	}
+	return netip.AddrPortFrom(h.addr, port), nil
+}
+
+// socket is what listeners, connections and UDP sockets have in common.
+type socket struct {
+	host   *Host
+	local  netip.AddrPort
+	ready  sync.Cond // signaled whenever a blocked call may be able to return
+	closed bool
+
+	readDeadline, writeDeadline time.Time
+}
+
+func (s *socket) init(h *Host, local netip.AddrPort) {
+	s.host, s.local, s.ready.L = h, local, &h.net.mu
+}
+
+// wait blocks until readable returns true, the socket is closed or the read deadline
+// has passed. The caller holds the mutex.
+func (s *socket) wait(readable func() bool) error {
+	for {
+		if err := s.check(s.readDeadline); err != nil || readable() {
+			return err
+		}
+		if s.readDeadline.IsZero() {
+			s.ready.Wait()
+			continue
+		}
+		timer := s.host.net.after(time.Until(s.readDeadline), s.ready.Broadcast)
+		s.ready.Wait()
+		timer.Stop()
+	}
+}
+
+// check returns the error of an operation with this deadline, or nil if it may proceed.
+func (s *socket) check(deadline time.Time) error {
+	switch {
+	case s.closed:
+		return net.ErrClosed
+	case !deadline.IsZero() && !time.Now().Before(deadline):
+		return os.ErrDeadlineExceeded
+	}
+	return nil
+}
+
+// closeWith calls close with the mutex held, unless the socket is already closed.
+func (s *socket) closeWith(close func()) error {
+	s.ready.L.Lock()
+	defer s.ready.L.Unlock()
+	if s.closed {
+		return &net.OpError{Op: "close", Err: net.ErrClosed}
+	}
+	close()
+	return nil
+}
+
+// SetDeadline implements net.Conn.
+func (s *socket) SetDeadline(t time.Time) error {
+	s.SetWriteDeadline(t)
+	return s.SetReadDeadline(t)
+}
+
+// SetReadDeadline implements net.Conn.
+func (s *socket) SetReadDeadline(t time.Time) error {
+	s.ready.L.Lock()
+	defer s.ready.L.Unlock()
+	s.readDeadline = t
+	s.ready.Broadcast()
+	return nil
+}
+
+// SetWriteDeadline implements net.Conn.
+func (s *socket) SetWriteDeadline(t time.Time) error {
+	s.ready.L.Lock()
+	defer s.ready.L.Unlock()
+	s.writeDeadline = t
+	return nil
+}
