@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
@@ -191,35 +192,35 @@ func (a *API) newID() string {
 	return entropy.UUID([16]byte(seed[:]))
 }
 
-// withFields is a body that decodeFields reads into v.
+// withFields is a body that apitypes.DecodeFields reads into v.
 type withFields struct {
 	v      any
-	others fields
+	others apitypes.Fields
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts. Clients send back
 // the stamp of the row that they have read.
 func (w *withFields) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, w.v, w.others, fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
+	return apitypes.DecodeFields(b, w.v, w.others, apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
 }
 
 // exactList is a list of objects without unknown fields: with a misspelt
 // Datacenters, an identity would count everywhere.
 type exactList[T any] struct{ to *[]T }
 
-// UnmarshalJSON reads each element with decodeFields.
+// UnmarshalJSON reads each element with apitypes.DecodeFields.
 func (l *exactList[T]) UnmarshalJSON(b []byte) error {
 	var items []json.RawMessage
 	err := json.Unmarshal(b, &items)
 	*l.to = make([]T, len(items))
 	for i, item := range items {
-		err = errors.Join(err, decodeFields(item, &(*l.to)[i], fields{"TemplateID": nil}))
+		err = errors.Join(err, apitypes.DecodeFields(item, &(*l.to)[i], apitypes.Fields{"TemplateID": nil}))
 	}
 	return err
 }
 
-func grantFields(g *acl.Grants) fields {
-	return fields{
+func grantFields(g *acl.Grants) apitypes.Fields {
+	return apitypes.Fields{
 		"ServiceIdentities": &exactList[acl.ServiceIdentity]{&g.ServiceIdentities},
 		"NodeIdentities":    &exactList[acl.NodeIdentity]{&g.NodeIdentities},
 		"TemplatedPolicies": &exactList[acl.TemplatedPolicy]{&g.TemplatedPolicies},

@@ -7,23 +7,6 @@ import (
 	"praetor/internal/acl"
 )
 
-// Explanation is the answer of /v1/acl/explain: which token counts at this
-// agent, and what it may do.
-type Explanation struct {
-	AccessorID    string // "" if no server can tell
-	Description   string
-	Origin        string   // where the token comes from
-	Sources       []string // the policies and templates whose rules it has in this datacenter
-	Warnings      []string // rules that hide those of another source
-	DefaultPolicy string
-
-	// The answer to ?resource, ?access and ?name, if they are given.
-	Question string   `json:",omitempty"`
-	Allow    *bool    `json:",omitempty"`
-	Reason   string   `json:",omitempty"`
-	Hidden   []string `json:",omitempty"` // rules that would allow it, but lose
-}
-
 var explainNeed = &need{anyToken.text + "; agent read with `?as`", func(a *API, c *call) []acl.Question {
 	if c.q.text("as") == "" {
 		return nil

@@ -13,6 +13,7 @@ import (
 
 	"praetor/internal/access/login"
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/network"
 	"praetor/internal/lib/radix"
 	"praetor/internal/lib/redact"
@@ -50,7 +51,7 @@ func (a *API) methodList(c *call) (any, error) {
 
 func (a *API) methodPut(c *call) (any, error) {
 	m, ttl, op := new(acl.AuthMethod), Duration(0), acl.OpCreate
-	if err := c.decode(&withFields{m, fields{"MaxTokenTTL": &ttl, "NamespaceRules": absent}}); err != nil {
+	if err := c.decode(&withFields{m, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Absent}}); err != nil {
 		return nil, err
 	}
 	if c.rest != "" {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/radix"
 )
@@ -26,7 +27,7 @@ func (a *API) policyList(c *call) (any, error) {
 
 func (a *API) policyPut(c *call) (any, error) {
 	p := new(acl.Policy)
-	if err := c.decode(&withFields{p, fields{"Syntax": nil}}); err != nil {
+	if err := c.decode(&withFields{p, apitypes.Fields{"Syntax": nil}}); err != nil {
 		return nil, err
 	}
 	// A newer server may read more than this one. Such a text stays out of the log.

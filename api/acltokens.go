@@ -10,6 +10,7 @@ import (
 
 	"praetor/internal/access"
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/radix"
 )
 
@@ -147,7 +148,7 @@ func (a *API) expanded(c *call, s *acl.State, t *acl.Token) expandedToken {
 func (a *API) tokenPut(c *call) (any, error) {
 	t, ttl := new(acl.Token), Duration(0)
 	body := &withFields{t, grantFields(&t.Grants)}
-	body.others["ExpirationTTL"], body.others["AuthMethodNamespace"], body.others["CreateTime"] = &ttl, absent, nil
+	body.others["ExpirationTTL"], body.others["AuthMethodNamespace"], body.others["CreateTime"] = &ttl, apitypes.Absent, nil
 	accessor, clone := strings.CutSuffix(c.rest, "/clone")
 	decode := c.decode
 	if clone {

@@ -6,70 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
-
-	"praetor/swim/coordinate"
 )
-
-// Member is a member of the gossip pool, in the JSON of Consul's
-// /v1/agent/members.
-type Member struct {
-	Name   string
-	Addr   string // an IP address
-	Port   uint16
-	Tags   map[string]string // "role" is "consul" on a server and "node" on a client; "dc", "id", "build", "port", ...
-	Status MemberStatus
-
-	// The versions of the gossip protocol that the member speaks. Praetor has
-	// no delegate versions, but Consul's clients expect the fields.
-	ProtocolMin, ProtocolMax, ProtocolCur uint8
-	DelegateMin, DelegateMax, DelegateCur uint8
-}
-
-// MemberStatus is Consul's number for the state of a member.
-type MemberStatus int
-
-// The states of a member.
-const (
-	MemberAlive   MemberStatus = 1
-	MemberLeaving MemberStatus = 2
-	MemberLeft    MemberStatus = 3
-	MemberFailed  MemberStatus = 4
-)
-
-func (s MemberStatus) String() string {
-	switch s {
-	case MemberAlive:
-		return "alive"
-	case MemberLeaving:
-		return "leaving"
-	case MemberLeft:
-		return "left"
-	case MemberFailed:
-		return "failed"
-	}
-	return "none"
-}
-
-// Self is the answer of /v1/agent/self.
-type Self struct {
-	Config      SelfConfig
-	DebugConfig map[string]any         // the whole configuration; its fields may change
-	Coord       *coordinate.Coordinate `json:",omitempty"` // in the datacenter; nil if the agent has none
-	Member      Member
-	Stats       map[string]map[string]string // by group: "agent", "consul", "raft", "serf_lan", ...
-	Meta        map[string]string            // of the node
-}
-
-// SelfConfig is the part of an agent's configuration that clients use.
-type SelfConfig struct {
-	Datacenter        string
-	PrimaryDatacenter string
-	NodeName          string
-	NodeID            string
-	Server            bool
-	Revision          string
-	Version           string
-}
 
 // agentRoutes are the routes about the agent and its gossip pool. Every agent
 // answers them itself.
@@ -164,10 +101,6 @@ func (a *API) agentForceLeave(c *call) (any, error) {
 	return nil, err
 }
 
-// ErrAlive is the error of Pool.ForceLeave for a member that is alive. The
-// member would contradict, so nothing is done.
-var ErrAlive = errors.New("the member is alive, so nothing was done: stop its agent first")
-
 // ReloadReporter is an Agent that can tell what a reload has not applied.
 type ReloadReporter interface {
 	// ReloadAndReport is Agent.Reload, and returns warnings for the caller.
@@ -216,83 +149,6 @@ func (a *API) agentLogRoutes() []route {
 		{path: "/v1/agent/host", to: users, local: true, methods: []method{{"GET", "", operatorRead, a.agentHost}}},
 		{path: "/v1/agent/monitor", to: users, local: true, methods: []method{{"GET", "loglevel logjson", agentRead, a.agentMonitor}}},
 	}
-}
-
-// Host is the answer of /v1/agent/host. The fields have Consul's names. A field
-// is zero if the system does not provide the value.
-type Host struct {
-	Memory         HostMemory
-	CPU            []HostCPU
-	Host           HostInfo
-	Disk           HostDisk
-	CollectionTime int64    // nanoseconds since 1970
-	Errors         []string // why some values are missing
-}
-
-// HostMemory is the machine's memory, in bytes.
-type HostMemory struct {
-	Total       uint64  `json:"total"`
-	Available   uint64  `json:"available"`
-	Used        uint64  `json:"used"`
-	UsedPercent float64 `json:"usedPercent"`
-	Free        uint64  `json:"free"`
-	Active      uint64  `json:"active"`
-	Inactive    uint64  `json:"inactive"`
-	Buffers     uint64  `json:"buffers"`
-	Cached      uint64  `json:"cached"`
-	Dirty       uint64  `json:"dirty"`
-	Shared      uint64  `json:"shared"`
-	Slab        uint64  `json:"slab"`
-	PageTables  uint64  `json:"pageTables"`
-	SwapTotal   uint64  `json:"swapTotal"`
-	SwapFree    uint64  `json:"swapFree"`
-	Mapped      uint64  `json:"mapped"`
-}
-
-// HostCPU is one processor.
-type HostCPU struct {
-	CPU        int      `json:"cpu"`
-	VendorID   string   `json:"vendorId"`
-	Family     string   `json:"family"`
-	Model      string   `json:"model"`
-	Stepping   int      `json:"stepping"`
-	PhysicalID string   `json:"physicalId"`
-	CoreID     string   `json:"coreId"`
-	Cores      int      `json:"cores"`
-	ModelName  string   `json:"modelName"`
-	MHz        float64  `json:"mhz"`
-	CacheSize  int      `json:"cacheSize"` // KiB
-	Flags      []string `json:"flags"`
-	Microcode  string   `json:"microcode"`
-}
-
-// HostInfo describes the machine's operating system.
-type HostInfo struct {
-	Hostname        string `json:"hostname"`
-	Uptime          uint64 `json:"uptime"`   // seconds
-	BootTime        uint64 `json:"bootTime"` // seconds since 1970
-	Procs           uint64 `json:"procs"`
-	OS              string `json:"os"`
-	Platform        string `json:"platform"`
-	PlatformFamily  string `json:"platformFamily"`
-	PlatformVersion string `json:"platformVersion"`
-	KernelVersion   string `json:"kernelVersion"`
-	KernelArch      string `json:"kernelArch"`
-	HostID          string `json:"hostId"`
-}
-
-// HostDisk is the file system that contains the agent's data, in bytes.
-type HostDisk struct {
-	Path              string  `json:"path"`
-	FSType            string  `json:"fstype"`
-	Total             uint64  `json:"total"`
-	Free              uint64  `json:"free"`
-	Used              uint64  `json:"used"`
-	UsedPercent       float64 `json:"usedPercent"`
-	InodesTotal       uint64  `json:"inodesTotal"`
-	InodesUsed        uint64  `json:"inodesUsed"`
-	InodesFree        uint64  `json:"inodesFree"`
-	InodesUsedPercent float64 `json:"inodesUsedPercent"`
 }
 
 func (a *API) agentHost(*call) (any, error) { return a.cfg.Agent.Host(), nil }

@@ -80,7 +80,7 @@ func (a *API) agentServiceRegister(c *call) (any, error) {
 	if err := c.decode(&def); err != nil {
 		return nil, err
 	}
-	if err := def.check(); err != nil {
+	if err := checkServiceDefinition(&def); err != nil {
 		return nil, err
 	}
 	if err := a.requireService(c, def); err != nil {
@@ -143,7 +143,7 @@ func (a *API) agentCheckRegister(c *call) (any, error) {
 	if err := c.decode(&def); err != nil {
 		return nil, err
 	}
-	if err := def.check(); err != nil {
+	if err := checkCheckDefinition(&def); err != nil {
 		return nil, err
 	}
 	if err := a.requireCheck(c, def); err != nil {
@@ -174,14 +174,6 @@ func (a *API) agentCheckNote(status string) handler {
 		}
 		return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.rest, status, clip(c.q.text("note")))
 	}
-}
-
-// CheckUpdate is the body of PUT /v1/agent/check/update.
-type CheckUpdate struct{ Status, Output string }
-
-// UnmarshalJSON accepts every spelling that Consul accepts.
-func (u *CheckUpdate) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, u)
 }
 
 func (a *API) agentCheckUpdate(c *call) (any, error) {

@@ -5,116 +5,8 @@ import (
 	"encoding/json"
 
 	"praetor/catalog"
+	"praetor/internal/apitypes"
 )
-
-// The JSON forms of nodes, services and checks. They differ from the types of
-// the catalog where Consul leaves a field out, gives it another name, or never
-// answers null for a map or list. A test lists the forms that lack a field of a
-// service.
-
-// Node is a node in an answer.
-type Node catalog.Node
-
-// Service is a service instance in an answer that names the node elsewhere. It
-// is a catalog.Service without its fields that are empty.
-type Service struct {
-	Kind              string `json:",omitempty"`
-	ID                string
-	Service           string
-	Tags              []string
-	Address           string
-	TaggedAddresses   map[string]catalog.ServiceAddress `json:",omitempty"`
-	Meta              map[string]string
-	Port              int
-	Weights           catalog.Weights
-	EnableTagOverride bool
-	meshFields
-	CreateIndex uint64
-	ModifyIndex uint64
-}
-
-// CatalogService is a service instance and its node in one flat object, as in
-// the answer of /v1/catalog/service.
-type CatalogService struct {
-	ID                       string
-	Node                     string
-	Address                  string
-	Datacenter               string
-	TaggedAddresses          map[string]string
-	NodeMeta                 map[string]string
-	ServiceKind              string
-	ServiceID                string
-	ServiceName              string
-	ServiceTags              []string
-	ServiceAddress           string
-	ServiceTaggedAddresses   map[string]catalog.ServiceAddress `json:",omitempty"`
-	ServiceWeights           catalog.Weights
-	ServiceMeta              map[string]string
-	ServicePort              int
-	ServiceEnableTagOverride bool
-	ServiceProxy             json.RawMessage `json:",omitempty"`
-	ServiceConnect           json.RawMessage `json:",omitempty"`
-	ServiceSocketPath        json.RawMessage `json:",omitempty"`
-	ServiceLocality          json.RawMessage `json:",omitempty"`
-	CreateIndex              uint64
-	ModifyIndex              uint64
-}
-
-// Check is a health check in an answer.
-type Check struct {
-	Node        string
-	CheckID     string
-	Name        string
-	Status      string
-	Notes       string
-	Output      string
-	ServiceID   string
-	ServiceName string
-	ServiceTags []string
-	Type        string
-	Interval    string
-	Timeout     string
-	Definition  json.RawMessage // for an external monitor; {} for a check that an agent runs
-	CreateIndex uint64
-	ModifyIndex uint64
-}
-
-// ServiceEntry is an instance in the answer of /v1/health/service, with its
-// node and with the checks of both.
-type ServiceEntry struct {
-	Node    Node
-	Service Service
-	Checks  []Check
-}
-
-// NodeServices is the answer of /v1/catalog/node. The services are by ID.
-type NodeServices struct {
-	Node     *Node
-	Services map[string]Service
-}
-
-// NodeServiceList is the answer of /v1/catalog/node-services.
-type NodeServiceList struct {
-	Node     *Node
-	Services []Service
-}
-
-// AgentService is a service as its agent knows it. The catalog may differ.
-type AgentService struct {
-	Kind              string `json:",omitempty"`
-	ID                string
-	Service           string
-	Tags              []string
-	Meta              map[string]string
-	Port              int
-	Address           string
-	TaggedAddresses   map[string]catalog.ServiceAddress `json:",omitempty"`
-	Weights           catalog.Weights
-	EnableTagOverride bool
-	meshFields
-	Datacenter  string
-	ContentHash string `json:",omitempty"` // in answers about one service
-}
 
 func nodeShape(row *catalog.Node) Node {
 	n := Node(*row)
@@ -123,18 +15,18 @@ func nodeShape(row *catalog.Node) Node {
 }
 
 func serviceShape(row *catalog.Service) Service {
-	meta, mesh := fromMeta(row.Meta)
+	meta, mesh := apitypes.FromMeta(row.Meta)
 	return Service{
 		Kind: row.Kind, ID: row.ID, Service: row.Service, Tags: orEmpty(row.Tags), Address: row.Address,
 		TaggedAddresses: row.TaggedAddresses, Meta: orEmptyMap(meta), Port: row.Port, Weights: row.Weights,
-		EnableTagOverride: row.EnableTagOverride, meshFields: mesh.withObjects(),
+		EnableTagOverride: row.EnableTagOverride, KeptFields: withObjects(mesh),
 		CreateIndex: row.CreateIndex, ModifyIndex: row.ModifyIndex,
 	}
 }
 
 func catalogServiceShape(i catalog.Instance) CatalogService {
 	n, s := i.Node, i.Service
-	meta, mesh := fromMeta(s.Meta)
+	meta, mesh := apitypes.FromMeta(s.Meta)
 	return CatalogService{
 		ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: orEmptyMap(n.TaggedAddresses), NodeMeta: orEmptyMap(n.Meta),
@@ -149,9 +41,9 @@ func catalogServiceShape(i catalog.Instance) CatalogService {
 }
 
 func agentServiceShape(s *catalog.Service, datacenter string) AgentService {
-	meta, mesh := fromMeta(s.Meta)
+	meta, mesh := apitypes.FromMeta(s.Meta)
 	return AgentService{
-		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: orEmpty(s.Tags), Meta: orEmptyMap(meta), meshFields: mesh,
+		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: orEmpty(s.Tags), Meta: orEmptyMap(meta), KeptFields: mesh,
 		Port: s.Port, Address: s.Address, TaggedAddresses: s.TaggedAddresses, Weights: s.Weights,
 		EnableTagOverride: s.EnableTagOverride, Datacenter: datacenter,
 	}
@@ -168,7 +60,7 @@ func checkShape(c *catalog.Check) Check {
 }
 
 func entryShape(i catalog.Instance) ServiceEntry {
-	return ServiceEntry{nodeShape(i.Node), serviceShape(i.Service), mapped(i.Checks, checkShape)}
+	return ServiceEntry{Node: nodeShape(i.Node), Service: serviceShape(i.Service), Checks: mapped(i.Checks, checkShape)}
 }
 
 // mapped applies f to every element. The result is never nil, so an empty list

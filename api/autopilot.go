@@ -7,81 +7,12 @@ import (
 	"praetor/internal/state"
 )
 
-// AutopilotConfiguration is the JSON of /v1/operator/autopilot/configuration.
-// The last three fields before the indexes belong to Consul's paid edition.
-// Clients expect them, but they cannot be set.
-type AutopilotConfiguration struct {
-	CleanupDeadServers      bool
-	LastContactThreshold    Duration
-	MaxTrailingLogs         uint64
-	MinQuorum               uint64
-	ServerStabilizationTime Duration
-	RedundancyZoneTag       string
-	DisableUpgradeMigration bool
-	UpgradeVersionTag       string
-	CreateIndex             uint64
-	ModifyIndex             uint64
-}
-
-// UnmarshalJSON keeps the present value of each field that the object does not
-// have.
-func (c *AutopilotConfiguration) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, c, fields{"RedundancyZoneTag": absent, "DisableUpgradeMigration": absent, "UpgradeVersionTag": absent})
-}
-
 func autopilotShape(c state.AutopilotConfig) AutopilotConfiguration {
 	return AutopilotConfiguration{
 		CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: Duration(c.LastContactThreshold),
 		MaxTrailingLogs: c.MaxTrailingLogs, MinQuorum: c.MinQuorum,
 		ServerStabilizationTime: Duration(c.ServerStabilizationTime),
 	}
-}
-
-// ServerHealth is one server in the answer of /v1/operator/autopilot/health.
-type ServerHealth struct {
-	ID, Name, Address string
-	SerfStatus        string // "alive", "failed", "left" or "none"
-	Version           string
-	Leader            bool
-	LastContact       Duration
-	LastTerm          uint64
-	LastIndex         uint64
-	Healthy           bool
-	Voter             bool
-	StableSince       time.Time
-}
-
-// OperatorHealth is the answer of /v1/operator/autopilot/health.
-type OperatorHealth struct {
-	Healthy          bool
-	FailureTolerance int
-	Servers          []ServerHealth
-}
-
-// AutopilotServer is one server in the answer of /v1/operator/autopilot/state.
-type AutopilotServer struct {
-	ID, Name, Address string
-	NodeStatus        string
-	Version           string
-	LastContact       Duration
-	LastTerm          uint64
-	LastIndex         uint64
-	Healthy           bool
-	StableSince       time.Time
-	ReadReplica       bool
-	Status            string // "leader", "voter" or "non-voter"
-	Meta              map[string]string
-	NodeType          string // "voter"
-}
-
-// AutopilotState is the answer of /v1/operator/autopilot/state.
-type AutopilotState struct {
-	Healthy                    bool
-	FailureTolerance           int
-	OptimisticFailureTolerance int
-	Servers                    map[string]AutopilotServer // by ID
-	Leader                     string
-	Voters                     []string
 }
 
 func (a *API) autopilotRoutes() []route {

@@ -20,26 +20,6 @@ type DatacenterBindings interface {
 	Accept(ctx context.Context, name, cluster string) (AcceptResult, error)
 }
 
-// DatacenterCluster is a cluster that has or claims a datacenter's name.
-type DatacenterCluster struct {
-	Cluster string   // its ID in hexadecimal; "" if the name has no cluster yet
-	Epoch   string   // the time of its latest recovery and a number; "0" if it had none
-	Servers []string // as the WAN pool calls them, such as "n4.dc2"
-}
-
-// DatacenterBinding is an entry of /v1/operator/datacenters.
-type DatacenterBinding struct {
-	Name string
-	DatacenterCluster
-	Candidates []DatacenterCluster // running clusters that wait to be accepted
-}
-
-// AcceptResult is the response of /v1/operator/datacenter/accept/.
-type AcceptResult struct {
-	DatacenterCluster
-	Unreached []string // the servers that did not get the change; they catch up later
-}
-
 func (a *API) operatorDatacenters(c *call) (any, error) {
 	b, ok := a.cfg.Datacenters.(DatacenterBindings)
 	if !ok {

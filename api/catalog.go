@@ -36,7 +36,7 @@ func (a *API) catalogRegister(c *call) (any, error) {
 	if err := a.checkDatacenter(body.Datacenter); err != nil {
 		return nil, err
 	}
-	reg, err := body.registration(a.cfg.Datacenter, c.warn)
+	reg, err := registrationOf(&body, a.cfg.Datacenter, c.warn)
 	if err != nil {
 		return nil, err
 	}
@@ -160,14 +160,14 @@ func (a *API) catalogNode(c *call) (any, error) {
 		for _, s := range services {
 			byID[s.ID] = s
 		}
-		return &NodeServices{n, byID}
+		return &NodeServices{Node: n, Services: byID}
 	})
 }
 
 // catalogNodeServices answers a node, or null, with the list of its services.
 func (a *API) catalogNodeServices(c *call) (any, error) {
 	return a.readNode(c, func(n *Node, services []Service) any {
-		return NodeServiceList{n, services}
+		return NodeServiceList{Node: n, Services: services}
 	})
 }
 

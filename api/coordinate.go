@@ -3,24 +3,11 @@ package api
 import (
 	"praetor/catalog"
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/swim/coordinate"
 )
-
-// Coordinate is the position of a node in the network, in Consul's JSON.
-type Coordinate struct {
-	Node    string
-	Segment string // always "": there are no segments
-	Coord   coordinate.Coordinate
-}
-
-// DatacenterCoordinates are the positions of a datacenter's servers.
-type DatacenterCoordinates struct {
-	Datacenter  string
-	AreaID      string // "wan"; only coordinates of the same area can be compared
-	Coordinates []Coordinate
-}
 
 // coordinateRoutes are the routes of network coordinates.
 func (a *API) coordinateRoutes() []route {
@@ -155,12 +142,12 @@ type coordinateFields struct {
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (b *coordinateBody) UnmarshalJSON(text []byte) error {
-	return decodeFields(text, b, fields{"Segment": absent})
+	return apitypes.DecodeFields(text, b, apitypes.Fields{"Segment": apitypes.Absent})
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (f *coordinateFields) UnmarshalJSON(text []byte) error {
-	return decodeFields(text, f, fields{"Vec": &f.vec})
+	return apitypes.DecodeFields(text, f, apitypes.Fields{"Vec": &f.vec})
 }
 
 // sortNear sorts a list by the distance of its nodes from the node in ?near.

@@ -95,23 +95,6 @@ func (a *API) catalogDatacenters(c *call) (any, error) {
 	return a.cfg.Datacenters.Names(), nil
 }
 
-// ServerReach says how the server that answers reaches another server.
-type ServerReach struct {
-	Node       string // as the WAN pool calls it, such as "n4.dc2"
-	Datacenter string
-	Status     string // what gossip believes: "alive", "failed" or "left"
-	Paths      []Path
-}
-
-// Path is an address at which a server must be reached, and whether it was.
-type Path struct {
-	For          string  // "gossip" or "requests"
-	Network      string  // "udp" or "tcp"
-	Address      string  // with the port
-	Milliseconds float64 // how long the answer took
-	Error        string  // why there was none; "" if there was one
-}
-
 // operatorWAN checks which servers of all datacenters this one reaches, and how.
 func (a *API) operatorWAN(c *call) (any, error) {
 	if a.cfg.Datacenters == nil {

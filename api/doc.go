@@ -54,6 +54,7 @@
 //	the paths                        router.go finds them, routes.go describes them
 //	query parameters and ?filter     params.go
 //	bodies                           decode.go; registration.go for services and checks
+//	JSON types shared with clients   types.go has aliases for those in internal/apitypes
 //	answers                          answers.go has their fields, encode.go writes them, compress.go compresses
 //	errors and their statuses        errors.go
 //	reads and blocking queries       read.go

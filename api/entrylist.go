@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"praetor/catalog"
+	"praetor/internal/apitypes"
 )
 
 // entryList is the answer of /v1/health/service, which load balancers request
@@ -63,14 +64,13 @@ func appendService(b []byte, s *catalog.Service) []byte {
 	if len(s.TaggedAddresses) > 0 {
 		b = appendMap(append(b, `,"TaggedAddresses":`...), s.TaggedAddresses, appendServiceAddress)
 	}
-	meta, mesh := fromMeta(s.Meta)
+	meta, mesh := apitypes.FromMeta(s.Meta)
 	b = appendStringMap(append(b, `,"Meta":`...), meta)
 	b = strconv.AppendInt(append(b, `,"Port":`...), int64(s.Port), 10)
 	b = strconv.AppendInt(append(b, `,"Weights":{"Passing":`...), int64(s.Weights.Passing), 10)
 	b = strconv.AppendInt(append(b, `,"Warning":`...), int64(s.Weights.Warning), 10)
 	b = strconv.AppendBool(append(b, `},"EnableTagOverride":`...), s.EnableTagOverride)
-	mesh = mesh.withObjects()
-	b = mesh.appendJSON(b)
+	b = appendKept(b, mesh)
 	return appendIndexes(b, s.CreateIndex, s.ModifyIndex)
 }
 

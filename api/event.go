@@ -14,19 +14,6 @@ import (
 	"praetor/swim"
 )
 
-// UserEvent is a user event, in the JSON of Consul's /v1/event/fire and
-// /v1/event/list.
-type UserEvent struct {
-	ID            string // a UUID
-	Name          string
-	Payload       []byte // base64 in JSON; at most swim.MaxEventPayload bytes
-	NodeFilter    string // a regular expression: only for agents whose node name matches
-	ServiceFilter string // only for agents with a service whose name matches
-	TagFilter     string // and that has a matching tag
-	Version       int    // of this format: 1
-	LTime         uint64 // Lamport time; 0 in the answer of fire, as in Consul
-}
-
 // Events are the user events that an agent fires and receives.
 type Events interface {
 	// Fire sends an event to all members and returns it with its ID.

@@ -84,7 +84,7 @@ func FuzzDefinitions(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var reg CatalogRegistration
 		if json.Unmarshal(b, &reg) == nil {
-			_, _ = reg.registration("dc1", func(string) {})
+			_, _ = registrationOf(&reg, "dc1", func(string) {})
 		}
 		for _, v := range []json.Unmarshaler{new(ServiceDefinition), new(CheckDefinition), new(CheckUpdate), new(CatalogDeregistration)} {
 			if json.Unmarshal(b, v) != nil {

@@ -6,26 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"praetor/internal/apitypes"
 	"praetor/swim/keyring"
 )
-
-// Keyring is what the members of one gossip pool answered about its encryption
-// keys, in the JSON of Consul's /v1/operator/keyring.
-type Keyring struct {
-	WAN         bool              // the pool between datacenters, not the one of a datacenter
-	Datacenter  string            // the datacenter of the pool
-	Segment     string            // always "": there are no segments
-	Messages    map[string]string `json:",omitempty"` // by member: why it refused or did not answer
-	Keys        map[string]int    // by key, in base64: how many members have it installed
-	PrimaryKeys map[string]int    // by key: how many members encrypt with it
-	NumNodes    int               // how many members were asked
-	// Consul does not have these two. Lacking lists, by key, the members that
-	// do not have a key that others have. Failed lists the failed members,
-	// which could not be asked.
-	Lacking map[string][]string `json:",omitempty"`
-	Failed  []string            `json:",omitempty"`
-	Error   string              `json:",omitempty"` // what went wrong, as one line
-}
 
 const keyringPath = "/v1/operator/keyring"
 
@@ -57,7 +40,7 @@ type keyringBody struct{ Key string }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (b *keyringBody) UnmarshalJSON(text []byte) error {
-	return decodeFields(text, b)
+	return apitypes.DecodeFields(text, b)
 }
 
 // keyringChange returns the handler that applies an operation to the key in the
@@ -108,7 +91,7 @@ func (a *API) keyrings(c *call, req keyring.Request) ([]Keyring, error) {
 	case !careful || failures(rings) == nil:
 		if req.Op == keyring.Remove {
 			for i := range rings {
-				rings[i].reportFailed()
+				reportFailed(&rings[i])
 			}
 		}
 		rings = append(rings, relay.each(req, relay.change)...)
@@ -117,7 +100,7 @@ func (a *API) keyrings(c *call, req keyring.Request) ([]Keyring, error) {
 }
 
 // reportFailed makes it an error that a removal has not reached the failed members.
-func (r *Keyring) reportFailed() {
+func reportFailed(r *Keyring) {
 	if len(r.Failed) == 0 || r.Error != "" {
 		return
 	}
@@ -130,21 +113,13 @@ func (r *Keyring) reportFailed() {
 // failures returns the errors of all pools, or nil.
 func failures(rings []Keyring) (failed error) {
 	for _, r := range rings {
-		failed = errors.Join(failed, r.failure())
+		failed = errors.Join(failed, poolFailure(r))
 	}
 	return failed
 }
 
-// Note adds the message of one member.
-func (r *Keyring) Note(member, text string) {
-	if r.Messages == nil {
-		r.Messages = map[string]string{}
-	}
-	r.Messages[member] = text
-}
-
-// failure returns the pool's error together with the members' messages, or nil.
-func (r Keyring) failure() error {
+// poolFailure returns the pool's error together with the members' messages, or nil.
+func poolFailure(r Keyring) error {
 	if r.Error == "" {
 		return nil
 	}

@@ -12,40 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/metric"
 )
-
-// Metrics is the answer of /v1/agent/metrics. Counters and samples are
-// totals since the agent started. Subtract two answers to get an interval.
-type Metrics struct {
-	Timestamp string
-	Gauges    []Gauge
-	Points    []struct{} // always empty; Consul's clients expect the field
-	Counters  []Sample
-	Samples   []Sample
-}
-
-// Gauge is a value at one moment.
-type Gauge struct {
-	Name   string // such as "consul.raft.applied_index"
-	Value  float64
-	Labels map[string]string
-}
-
-// Sample summarizes many values. For a counter, they count how often something
-// happened. Otherwise they are durations in milliseconds.
-type Sample struct {
-	Name   string
-	Count  uint64
-	Sum    float64
-	Min    float64
-	Max    float64
-	Mean   float64
-	Stddev float64
-	Labels map[string]string
-
-	quantiles []float64 // the values for the variable quantiles, for Prometheus
-}
 
 // quantiles are the quantiles in the Prometheus format.
 var quantiles = []float64{0.5, 0.9, 0.99}
@@ -64,10 +33,7 @@ func Times(name string, d *metric.Distribution, labels map[string]string) Sample
 		Min: milliseconds(s.Min), Max: milliseconds(s.Max),
 		Mean: milliseconds(s.Mean()), Stddev: milliseconds(s.Stddev()),
 	}
-	for _, q := range quantiles {
-		sample.quantiles = append(sample.quantiles, milliseconds(s.Quantile(q)))
-	}
-	return sample
+	return apitypes.WithQuantiles(sample, mapped(quantiles, func(q float64) float64 { return milliseconds(s.Quantile(q)) }))
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
@@ -82,7 +48,7 @@ func (a *API) measure() Metrics {
 	for _, r := range a.router.all {
 		r.addMetrics(&m)
 	}
-	m.normalize()
+	normalizeMetrics(&m)
 	return m
 }
 
@@ -92,9 +58,9 @@ func (a *API) agentMetrics(c *call) (any, error) {
 	m := a.measure()
 	switch format := c.q.text("format"); {
 	case format == "prometheus", format == "" && wantsPrometheus(c.r.Header.Get("Accept")):
-		return exposition(m.prometheus()), nil
+		return exposition(prometheus(&m)), nil
 	case format == "":
-		return m.withHost(a.cfg.MetricsHost), nil
+		return withHost(m, a.cfg.MetricsHost), nil
 	default:
 		return nil, Invalidf("Invalid format %q: expected prometheus, or none for JSON", format)
 	}
@@ -102,7 +68,7 @@ func (a *API) agentMetrics(c *call) (any, error) {
 
 // withHost adds the gauges of the runtime under the names that they have in
 // Consul's JSON, such as consul.HOST.runtime.alloc_bytes.
-func (m Metrics) withHost(host string) Metrics {
+func withHost(m Metrics, host string) Metrics {
 	for _, g := range m.Gauges {
 		if name, ok := strings.CutPrefix(g.Name, "consul.runtime."); ok && host != "" {
 			g.Name = "consul." + host + ".runtime." + name
@@ -141,9 +107,9 @@ func wantsPrometheus(accept string) bool {
 		strings.Contains(accept, "text/plain;version=0.0.4") || strings.Contains(accept, "application/vnd.google.protobuf")
 }
 
-// normalize sorts the lists by name and labels, and replaces nil by empty lists
+// normalizeMetrics sorts the lists by name and labels, and replaces nil by empty lists
 // and labels.
-func (m *Metrics) normalize() {
+func normalizeMetrics(m *Metrics) {
 	for i := range m.Gauges {
 		m.Gauges[i].Labels = orEmptyMap(m.Gauges[i].Labels)
 	}
@@ -164,7 +130,7 @@ func (m *Metrics) normalize() {
 }
 
 // prometheus writes the metrics in the Prometheus text format, version 0.0.4.
-func (m *Metrics) prometheus() []byte {
+func prometheus(m *Metrics) []byte {
 	var b []byte
 	last := ""
 	open := func(name, typ string) string {
@@ -185,7 +151,7 @@ func (m *Metrics) prometheus() []byte {
 	for _, s := range m.Samples {
 		name := open(s.Name, "summary")
 		for i, q := range quantiles {
-			b = fmt.Appendf(b, "%s%s %s\n", name, labels(s.Labels, "quantile", float(q)), float(s.quantiles[i]))
+			b = fmt.Appendf(b, "%s%s %s\n", name, labels(s.Labels, "quantile", float(q)), float(apitypes.Quantiles(s)[i]))
 		}
 		b = fmt.Appendf(b, "%s_sum%s %s\n%s_count%s %d\n", name, labels(s.Labels), float(s.Sum), name, labels(s.Labels), s.Count)
 	}

@@ -10,28 +10,6 @@ import (
 	"praetor/internal/state"
 )
 
-// RaftServer is a member of the Raft configuration.
-type RaftServer struct {
-	ID      string
-	Node    string // "(unknown)" if gossip does not know it
-	Address string // of its server port
-	Leader  bool
-	Voter   bool
-	// ProtocolVersion is a field that Consul's clients expect: the version of
-	// Raft in which servers have IDs.
-	ProtocolVersion string
-	// LastIndex is the end of its log as the leader knows it. Without a leader, it is 0.
-	LastIndex uint64 `json:",omitempty"`
-}
-
-// RaftConfiguration is the answer of /v1/operator/raft/configuration. A
-// configuration takes effect at its Index, even before it is committed (raft
-// 6).
-type RaftConfiguration struct {
-	Servers []RaftServer
-	Index   uint64
-}
-
 // TransferResult is the answer of /v1/operator/raft/transfer-leader.
 type TransferResult struct{ Success bool }
 
@@ -113,18 +91,6 @@ func (a *API) raftTransfer(c *call) (any, error) {
 	return TransferResult{Success: true}, nil
 }
 
-// ServiceUsage counts what is registered in a datacenter.
-type ServiceUsage struct {
-	Services                 int            // distinct names
-	ServiceInstances         int            // of all services
-	ConnectServiceInstances  map[string]int // instances that belong to the service mesh, by kind
-	BillableServiceInstances int            // instances that are neither part of the mesh nor servers
-	Nodes                    int
-}
-
-// Usage is the answer of /v1/operator/usage, by datacenter.
-type Usage struct{ Usage map[string]ServiceUsage }
-
 // meshKinds are the kinds of services in a service mesh. Praetor stores them
 // but does not act on them.
 var meshKinds = []string{"api-gateway", "connect-proxy", "ingress-gateway", "mesh-gateway", "terminating-gateway"}
@@ -147,7 +113,7 @@ func (a *API) operatorUsage(c *call) (any, error) {
 		return nil, err
 	}
 	a.setReadHeaders(c, v.Shown())
-	all := Usage{map[string]ServiceUsage{a.cfg.Datacenter: usageShape(v.Catalog.Usage())}}
+	all := Usage{Usage: map[string]ServiceUsage{a.cfg.Datacenter: usageShape(v.Catalog.Usage())}}
 	if c.q.flag("global") && a.cfg.Datacenters != nil {
 		for _, dc := range a.cfg.Datacenters.Names() {
 			if dc != a.cfg.Datacenter && !a.addUsage(c, dc, &all) {

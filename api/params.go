@@ -13,6 +13,7 @@ import (
 
 	"praetor/api/filter"
 	"praetor/catalog"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/spelling"
 	"praetor/internal/state"
 )
@@ -166,7 +167,7 @@ func misspelling(name string, m method) string {
 		most = 1
 	}
 	names := strings.Fields(m.accepts + " " + everywhere)
-	plain := func(s string) string { return strings.ReplaceAll(fold(s), "-", "") }
+	plain := func(s string) string { return strings.ReplaceAll(apitypes.Fold(s), "-", "") }
 	meant := spelling.Within(most, plain(name), names, plain)
 	if meant == "" && len(name) >= 3 { // ?csa has the same letters as ?cas
 		letters := func(s string) string { return string(slices.Sorted(slices.Values([]byte(plain(s))))) }

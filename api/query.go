@@ -11,6 +11,7 @@ import (
 	"praetor/catalog"
 	"praetor/internal/access"
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
@@ -31,19 +32,6 @@ func (a *API) queryRoutes() []route {
 
 // queryID is the answer to the creation of a query.
 type queryID struct{ ID string }
-
-// QueryExecution is the answer of /v1/query/:query/execute.
-type QueryExecution struct {
-	Service    string
-	Nodes      []ServiceEntry
-	DNS        catalog.QueryDNS
-	Datacenter string // of the nodes
-	Failovers  int    // how many other datacenters were asked
-}
-
-// QueryExplanation is the answer of /v1/query/:query/explain. If the query is a
-// template, its variables are filled in.
-type QueryExplanation struct{ Query *catalog.Query }
 
 func (a *API) queryList(c *call) (any, error) {
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
@@ -154,7 +142,7 @@ func (a *API) queryExplain(c *call, name string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return QueryExplanation{c.queryShape(q)}, c.who.Require(onQuery(q, acl.Read)...)
+	return QueryExplanation{Query: c.queryShape(q)}, c.who.Require(onQuery(q, acl.Read)...)
 }
 
 // HeaderIncomplete marks the empty result of a prepared query that could not ask all
@@ -271,7 +259,7 @@ const redacted = "<hidden>"
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (q *QueryBody) UnmarshalJSON(b []byte) error {
 	var near string
-	err := decodeFields(b, q, fields{
+	err := apitypes.DecodeFields(b, q, apitypes.Fields{
 		"Template": (*queryTemplateBody)(&q.Template), "Service": (*queryServiceBody)(&q.Service),
 		"DNS": (*queryDNSBody)(&q.DNS), "CreateIndex": nil, "ModifyIndex": nil,
 		"Near": &near, // it belongs in Service, but an example in Consul's documentation had it here
@@ -282,16 +270,16 @@ func (q *QueryBody) UnmarshalJSON(b []byte) error {
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (s *queryServiceBody) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, s, fields{
+	return apitypes.DecodeFields(b, s, apitypes.Fields{
 		"Failover": (*queryFailoverBody)(&s.Failover),
-		"Connect":  absent, "SamenessGroup": absent, "Peer": absent,
+		"Connect":  apitypes.Absent, "SamenessGroup": apitypes.Absent, "Peer": apitypes.Absent,
 	})
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (f *queryFailoverBody) UnmarshalJSON(b []byte) error {
 	var targets []queryTargetBody
-	err := decodeFields(b, f, fields{"Targets": &targets})
+	err := apitypes.DecodeFields(b, f, apitypes.Fields{"Targets": &targets})
 	f.Targets = nil
 	for _, t := range targets {
 		f.Targets = append(f.Targets, catalog.QueryTarget(t))
@@ -301,17 +289,17 @@ func (f *queryFailoverBody) UnmarshalJSON(b []byte) error {
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (t *queryTargetBody) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, t, fields{"PeerName": &t.Peer})
+	return apitypes.DecodeFields(b, t, apitypes.Fields{"PeerName": &t.Peer})
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (t *queryTemplateBody) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, t)
+	return apitypes.DecodeFields(b, t)
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (d *queryDNSBody) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, d)
+	return apitypes.DecodeFields(b, d)
 }
 
 // decodeQuery reads a query from the request's body, if the caller may write it.

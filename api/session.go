@@ -10,6 +10,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
@@ -99,12 +100,12 @@ type sessionRequest struct {
 	NodeChecks    []string
 	ServiceChecks []sessionCheck
 
-	ignored ignoredFields
+	ignored apitypes.IgnoredFields
 }
 
 // UnmarshalJSON accepts unknown fields, as Consul and the first release do.
 func (s *sessionRequest) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, s, fields{"ID": nil, "CreateIndex": nil, "ModifyIndex": nil, "*": &s.ignored})
+	return apitypes.DecodeFields(b, s, apitypes.Fields{"ID": nil, "CreateIndex": nil, "ModifyIndex": nil, "*": &s.ignored})
 }
 
 // decodeSession reads the request's body, and warns of the fields that it ignores.
@@ -122,12 +123,12 @@ func (c *call) decodeSession() (req sessionRequest, err error) {
 // sessionCheck is a kv.ServiceCheck in a request.
 type sessionCheck struct {
 	kv.ServiceCheck
-	ignored ignoredFields
+	ignored apitypes.IgnoredFields
 }
 
-// UnmarshalJSON reads the fields with decodeFields.
+// UnmarshalJSON reads the fields with apitypes.DecodeFields.
 func (s *sessionCheck) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, s, fields{"*": &s.ignored})
+	return apitypes.DecodeFields(b, s, apitypes.Fields{"*": &s.ignored})
 }
 
 // lockDelay is a duration in a request. Like Consul, it takes numbers below 1000

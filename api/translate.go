@@ -41,59 +41,59 @@ func (c *call) translated(value any, datacenter string) any {
 	switch v := value.(type) {
 	case []Node:
 		for i := range v {
-			v[i].translate()
+			translateNode(&v[i])
 		}
 	case *NodeServices:
 		if v == nil {
 			break
 		}
-		v.Node.translate()
+		translateNode(v.Node)
 		for id, s := range v.Services {
-			s.translate()
+			translateService(&s)
 			v.Services[id] = s
 		}
 	case NodeServiceList:
 		if v.Node == nil {
 			break
 		}
-		v.Node.translate()
+		translateNode(v.Node)
 		for i := range v.Services {
-			v.Services[i].translate()
+			translateService(&v.Services[i])
 		}
 	case []CatalogService:
 		for i := range v {
-			v[i].translate()
+			translateCatalogService(&v[i])
 		}
 	case entryList:
 		for i := range v {
 			n, s := Node(*v[i].Node), *v[i].Service
-			n.translate()
+			translateNode(&n)
 			there := Service{Address: s.Address, Port: s.Port, TaggedAddresses: s.TaggedAddresses}
-			there.translate()
+			translateService(&there)
 			s.Address, s.Port = there.Address, there.Port
 			v[i].Node, v[i].Service = (*catalog.Node)(&n), &s
 		}
 	case QueryExecution:
 		for i := range v.Nodes {
-			v.Nodes[i].Node.translate()
-			v.Nodes[i].Service.translate()
+			translateNode(&v.Nodes[i].Node)
+			translateService(&v.Nodes[i].Service)
 		}
 	}
 	return value
 }
 
-// translate translates the address of a node in another datacenter.
-func (n *Node) translate() {
+// translateNode translates the address of a node in another datacenter.
+func translateNode(n *Node) {
 	n.Address = address.OfNode(n.Address, n.TaggedAddresses, true).Main.Address
 }
 
-// translate translates the address of a service in another datacenter.
-func (s *Service) translate() {
+// translateService translates the address of a service in another datacenter.
+func translateService(s *Service) {
 	outside := address.OfService(s.Address, s.Port, s.TaggedAddresses, true).Main
 	s.Address, s.Port = outside.Address, outside.Port
 }
 
-func (s *CatalogService) translate() {
+func translateCatalogService(s *CatalogService) {
 	outside := address.OfService(s.ServiceAddress, s.ServicePort, s.ServiceTaggedAddresses, true).Main
 	s.Address = address.OfNode(s.Address, s.TaggedAddresses, true).Main.Address
 	s.ServiceAddress, s.ServicePort = outside.Address, outside.Port

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"praetor/catalog"
+	"praetor/internal/apitypes"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -186,7 +187,7 @@ func (a *API) operation(op *txnOp, warn func(string)) (state.Operation, error) {
 		return out, Invalidf("A transaction is for one datacenter: name %.40q in ?dc=, not in an operation", reg.Datacenter)
 	}
 	if verb == state.VerbSet || verb == state.VerbCAS {
-		row, err := reg.registration(a.cfg.Datacenter, warn)
+		row, err := registrationOf(&reg, a.cfg.Datacenter, warn)
 		out.Row = &row
 		return out, err
 	}
@@ -338,30 +339,30 @@ func decodeTxn(b []byte) ([]txnOp, error) {
 // that the field was left out.
 
 func (op *txnOp) decode(b []byte) error {
-	return decodeFields(b, op)
+	return apitypes.DecodeFields(b, op)
 }
 
 // UnmarshalJSON decodes an operation on a key.
 func (k *txnKV) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, k)
+	return apitypes.DecodeFields(b, k)
 }
 
 // UnmarshalJSON decodes an operation on a node.
 func (n *txnNode) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, n)
+	return apitypes.DecodeFields(b, n)
 }
 
 // UnmarshalJSON decodes the node of an operation.
 func (n *txnNodeBody) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, n, fields{"CreateIndex": nil, "Locality": nil})
+	return apitypes.DecodeFields(b, n, apitypes.Fields{"CreateIndex": nil, "Locality": nil})
 }
 
 // UnmarshalJSON decodes an operation on a service.
 func (s *txnService) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, s)
+	return apitypes.DecodeFields(b, s)
 }
 
 // UnmarshalJSON decodes an operation on a check.
 func (c *txnCheck) UnmarshalJSON(b []byte) error {
-	return decodeFields(b, c)
+	return apitypes.DecodeFields(b, c)
 }

@@ -10,9 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"praetor/api"
-	"praetor/internal/access"
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 )
 
 // The objects of access control. Their fields are those of the HTTP API.
@@ -29,7 +28,7 @@ type (
 	TemplatedPolicy   = acl.TemplatedPolicy
 	TemplateVariables = acl.Variables
 	PolicyTemplate    = acl.Template
-	ReplicationStatus = access.ReplicationStatus
+	ReplicationStatus = apitypes.ReplicationStatus
 )
 
 // ACL manages access control.
@@ -209,7 +208,7 @@ type Question struct {
 }
 
 // Explain returns which token counts at the agent, whether it may do a thing, and why.
-func (a ACL) Explain(ctx context.Context, q Question) (e api.Explanation, err error) {
+func (a ACL) Explain(ctx context.Context, q Question) (e apitypes.Explanation, err error) {
 	query := url.Values{"resource": {q.Resource}, "access": {q.Access}, "name": {q.Name}, "as": {q.As}}
 	maps.DeleteFunc(query, func(_ string, v []string) bool { return v[0] == "" })
 	_, err = a.c.get(ctx, aclPath+"explain", query, &e)

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"praetor/api"
+	"praetor/internal/apitypes"
 )
 
 // Agent gives access to the agent itself: its gossip pool, its services and its
@@ -17,13 +17,13 @@ import (
 type Agent struct{ c *Client }
 
 // Self describes the agent.
-func (k Agent) Self(ctx context.Context) (self api.Self, err error) {
+func (k Agent) Self(ctx context.Context) (self apitypes.Self, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/self", nil, &self)
 	return self, err
 }
 
 // Metrics returns the measurements of the agent.
-func (k Agent) Metrics(ctx context.Context) (m api.Metrics, err error) {
+func (k Agent) Metrics(ctx context.Context) (m apitypes.Metrics, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/metrics", nil, &m)
 	return m, err
 }
@@ -31,7 +31,7 @@ func (k Agent) Metrics(ctx context.Context) (m api.Metrics, err error) {
 // Members returns the members of the gossip pool that the agent knows. wan
 // chooses the pool between datacenters. filter is an expression that each
 // returned member must match; "" means no filter.
-func (k Agent) Members(ctx context.Context, wan bool, filter string) (list []api.Member, err error) {
+func (k Agent) Members(ctx context.Context, wan bool, filter string) (list []apitypes.Member, err error) {
 	query := QueryOptions{Filter: filter}.values()
 	if wan {
 		query.Set("wan", "")
@@ -60,8 +60,8 @@ func (k Agent) LeaveWAN(ctx context.Context) error {
 func (k Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 	path := "/v1/agent/force-leave/" + node
 	_, header, err := k.c.do(ctx, request{method: "PUT", path: path, query: switches("prune", prune)})
-	if err == nil && strings.Contains(header.Get("Warning"), api.ErrAlive.Error()) {
-		return fmt.Errorf("PUT %s: %w", path, api.ErrAlive)
+	if err == nil && strings.Contains(header.Get("Warning"), apitypes.ErrAlive.Error()) {
+		return fmt.Errorf("PUT %s: %w", path, apitypes.ErrAlive)
 	}
 	return err
 }
@@ -77,32 +77,32 @@ func (k Agent) ReloadAndReport(ctx context.Context) (warnings []string, err erro
 }
 
 // Services returns the agent's services by ID.
-func (k Agent) Services(ctx context.Context) (byID map[string]api.AgentService, err error) {
+func (k Agent) Services(ctx context.Context) (byID map[string]apitypes.AgentService, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/services", nil, &byID)
 	return byID, err
 }
 
 // Checks returns the agent's checks by ID.
-func (k Agent) Checks(ctx context.Context) (byID map[string]api.Check, err error) {
+func (k Agent) Checks(ctx context.Context) (byID map[string]apitypes.Check, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/checks", nil, &byID)
 	return byID, err
 }
 
 // Service returns a service of the agent. If it does not exist, IsMissing is
 // true of the error.
-func (k Agent) Service(ctx context.Context, id string) (s api.AgentService, err error) {
+func (k Agent) Service(ctx context.Context, id string) (s apitypes.AgentService, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/service/"+id, nil, &s)
 	return s, err
 }
 
 // Host describes the machine that the agent runs on.
-func (k Agent) Host(ctx context.Context) (h api.Host, err error) {
+func (k Agent) Host(ctx context.Context) (h apitypes.Host, err error) {
 	_, err = k.c.get(ctx, "/v1/agent/host", nil, &h)
 	return h, err
 }
 
 // RegisterService adds or replaces a service of the agent, and its checks.
-func (k Agent) RegisterService(ctx context.Context, d api.ServiceDefinition) error {
+func (k Agent) RegisterService(ctx context.Context, d apitypes.ServiceDefinition) error {
 	return k.c.put(ctx, "/v1/agent/service/register", nil, d)
 }
 
@@ -112,7 +112,7 @@ func (k Agent) DeregisterService(ctx context.Context, id string) error {
 }
 
 // RegisterCheck adds or replaces a check of the agent.
-func (k Agent) RegisterCheck(ctx context.Context, d api.CheckDefinition) error {
+func (k Agent) RegisterCheck(ctx context.Context, d apitypes.CheckDefinition) error {
 	return k.c.put(ctx, "/v1/agent/check/register", nil, d)
 }
 
@@ -124,7 +124,7 @@ func (k Agent) DeregisterCheck(ctx context.Context, id string) error {
 // UpdateTTL sets the status ("passing", "warning" or "critical") and the output
 // of a TTL check.
 func (k Agent) UpdateTTL(ctx context.Context, id, status, output string) error {
-	return k.c.put(ctx, "/v1/agent/check/update/"+id, nil, api.CheckUpdate{Status: status, Output: output})
+	return k.c.put(ctx, "/v1/agent/check/update/"+id, nil, apitypes.CheckUpdate{Status: status, Output: output})
 }
 
 // Maintenance switches the maintenance mode of a service on or off. Service ""

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"praetor/api"
+	"praetor/internal/apitypes"
 )
 
 // Catalog reads and writes the catalog of nodes and services.
@@ -11,12 +11,12 @@ type Catalog struct{ c *Client }
 
 // Register writes a node into the catalog, together with a service and checks.
 // For services on a node with an agent, use Agent.RegisterService.
-func (k Catalog) Register(ctx context.Context, r api.CatalogRegistration) error {
+func (k Catalog) Register(ctx context.Context, r apitypes.CatalogRegistration) error {
 	return k.c.confirm(ctx, "/v1/catalog/register", r)
 }
 
 // Deregister removes a check, a service or a node from the catalog.
-func (k Catalog) Deregister(ctx context.Context, d api.CatalogDeregistration) error {
+func (k Catalog) Deregister(ctx context.Context, d apitypes.CatalogDeregistration) error {
 	return k.c.confirm(ctx, "/v1/catalog/deregister", d)
 }
 
@@ -27,7 +27,7 @@ func (k Catalog) Datacenters(ctx context.Context) (list []string, err error) {
 }
 
 // Nodes returns all nodes, sorted by name.
-func (k Catalog) Nodes(ctx context.Context, o QueryOptions) (list []api.Node, meta QueryMeta, err error) {
+func (k Catalog) Nodes(ctx context.Context, o QueryOptions) (list []apitypes.Node, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, "/v1/catalog/nodes", o.values(), &list)
 	return list, metaOf(h), err
 }
@@ -40,7 +40,7 @@ func (k Catalog) Services(ctx context.Context, o QueryOptions) (tags map[string]
 
 // Service returns the instances of a service that have the tag, healthy or not.
 // "" means any tag.
-func (k Catalog) Service(ctx context.Context, name, tag string, o QueryOptions) (list []api.CatalogService, meta QueryMeta, err error) {
+func (k Catalog) Service(ctx context.Context, name, tag string, o QueryOptions) (list []apitypes.CatalogService, meta QueryMeta, err error) {
 	v := o.values()
 	if tag != "" {
 		v.Set("tag", tag)
@@ -50,7 +50,7 @@ func (k Catalog) Service(ctx context.Context, name, tag string, o QueryOptions) 
 }
 
 // Node returns a node and its services by ID, or nil if there is no such node.
-func (k Catalog) Node(ctx context.Context, name string, o QueryOptions) (node *api.NodeServices, meta QueryMeta, err error) {
+func (k Catalog) Node(ctx context.Context, name string, o QueryOptions) (node *apitypes.NodeServices, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, "/v1/catalog/node/"+name, o.values(), &node)
 	return node, metaOf(h), err
 }

@@ -3,26 +3,26 @@ package client
 import (
 	"context"
 
-	"praetor/api"
+	"praetor/internal/apitypes"
 )
 
 // Coordinate reads and writes the positions of nodes in the network.
 type Coordinate struct{ c *Client }
 
 // Nodes returns the coordinates of the datacenter's nodes, sorted by name.
-func (o Coordinate) Nodes(ctx context.Context) (list []api.Coordinate, err error) {
+func (o Coordinate) Nodes(ctx context.Context) (list []apitypes.Coordinate, err error) {
 	_, err = o.c.get(ctx, "/v1/coordinate/nodes", nil, &list)
 	return list, err
 }
 
 // Datacenters returns the coordinates of the servers of all datacenters.
-func (o Coordinate) Datacenters(ctx context.Context) (list []api.DatacenterCoordinates, err error) {
+func (o Coordinate) Datacenters(ctx context.Context) (list []apitypes.DatacenterCoordinates, err error) {
 	_, err = o.c.get(ctx, "/v1/coordinate/datacenters", nil, &list)
 	return list, err
 }
 
 // Node returns the coordinate of a node, or an empty list if it has none.
-func (o Coordinate) Node(ctx context.Context, node string) (list []api.Coordinate, err error) {
+func (o Coordinate) Node(ctx context.Context, node string) (list []apitypes.Coordinate, err error) {
 	if _, err = o.c.get(ctx, "/v1/coordinate/node/"+node, nil, &list); IsMissing(err) {
 		err = nil
 	}
@@ -30,6 +30,6 @@ func (o Coordinate) Node(ctx context.Context, node string) (list []api.Coordinat
 }
 
 // Update sets the coordinate of a node that has no agent.
-func (o Coordinate) Update(ctx context.Context, at api.Coordinate) error {
+func (o Coordinate) Update(ctx context.Context, at apitypes.Coordinate) error {
 	return o.c.put(ctx, "/v1/coordinate/update", nil, at)
 }

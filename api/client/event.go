@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"praetor/api"
+	"praetor/internal/apitypes"
 )
 
 // Event fires user events and lists those that the agent has received.
@@ -15,7 +15,7 @@ type Event struct{ c *Client }
 // Fire sends an event to all agents. Only those that match its filters accept
 // it. Fire uses the name, the payload and the filters of e, and returns the
 // event's ID.
-func (k Event) Fire(ctx context.Context, e api.UserEvent) (id string, err error) {
+func (k Event) Fire(ctx context.Context, e apitypes.UserEvent) (id string, err error) {
 	v := url.Values{}
 	for name, filter := range map[string]string{"node": e.NodeFilter, "service": e.ServiceFilter, "tag": e.TagFilter} {
 		if filter != "" {
@@ -26,7 +26,7 @@ func (k Event) Fire(ctx context.Context, e api.UserEvent) (id string, err error)
 	if err != nil {
 		return "", err
 	}
-	var fired api.UserEvent
+	var fired apitypes.UserEvent
 	if err := json.Unmarshal(b, &fired); err != nil {
 		return "", fmt.Errorf("PUT /v1/event/fire/%s: decode the answer: %w", e.Name, err)
 	}
@@ -36,7 +36,7 @@ func (k Event) Fire(ctx context.Context, e api.UserEvent) (id string, err error)
 // List returns the newest events that the agent has received, oldest first.
 // name limits them to events with this name; "" means all. With o.Index it
 // waits for another event.
-func (k Event) List(ctx context.Context, name string, o QueryOptions) (list []api.UserEvent, meta QueryMeta, err error) {
+func (k Event) List(ctx context.Context, name string, o QueryOptions) (list []apitypes.UserEvent, meta QueryMeta, err error) {
 	v := o.values()
 	if name != "" {
 		v.Set("name", name)

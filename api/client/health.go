@@ -3,29 +3,29 @@ package client
 import (
 	"context"
 
-	"praetor/api"
+	"praetor/internal/apitypes"
 )
 
 // Health reads checks, and services together with their checks.
 type Health struct{ c *Client }
 
 // Node returns all checks on a node.
-func (k Health) Node(ctx context.Context, name string, o QueryOptions) ([]api.Check, QueryMeta, error) {
+func (k Health) Node(ctx context.Context, name string, o QueryOptions) ([]apitypes.Check, QueryMeta, error) {
 	return k.checks(ctx, "/v1/health/node/"+name, o)
 }
 
 // Checks returns the checks of a service's instances.
-func (k Health) Checks(ctx context.Context, service string, o QueryOptions) ([]api.Check, QueryMeta, error) {
+func (k Health) Checks(ctx context.Context, service string, o QueryOptions) ([]apitypes.Check, QueryMeta, error) {
 	return k.checks(ctx, "/v1/health/checks/"+service, o)
 }
 
 // State returns the checks with a status: "passing", "warning", "critical" or
 // "any".
-func (k Health) State(ctx context.Context, state string, o QueryOptions) ([]api.Check, QueryMeta, error) {
+func (k Health) State(ctx context.Context, state string, o QueryOptions) ([]apitypes.Check, QueryMeta, error) {
 	return k.checks(ctx, "/v1/health/state/"+state, o)
 }
 
-func (k Health) checks(ctx context.Context, path string, o QueryOptions) (list []api.Check, meta QueryMeta, err error) {
+func (k Health) checks(ctx context.Context, path string, o QueryOptions) (list []apitypes.Check, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, path, o.values(), &list)
 	return list, metaOf(h), err
 }
@@ -33,12 +33,12 @@ func (k Health) checks(ctx context.Context, path string, o QueryOptions) (list [
 // Service returns the instances of a service that have the tag, with their
 // checks. "" means any tag. passingOnly leaves out instances with a check that
 // does not pass.
-func (k Health) Service(ctx context.Context, name, tag string, passingOnly bool, o QueryOptions) (list []api.ServiceEntry, meta QueryMeta, err error) {
+func (k Health) Service(ctx context.Context, name, tag string, passingOnly bool, o QueryOptions) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
 	return k.ServiceWithTags(ctx, name, []string{tag}, passingOnly, o)
 }
 
 // ServiceWithTags is like Service, and returns the instances that have all the tags.
-func (k Health) ServiceWithTags(ctx context.Context, name string, tags []string, passingOnly bool, o QueryOptions) (list []api.ServiceEntry, meta QueryMeta, err error) {
+func (k Health) ServiceWithTags(ctx context.Context, name string, tags []string, passingOnly bool, o QueryOptions) (list []apitypes.ServiceEntry, meta QueryMeta, err error) {
 	v := o.values()
 	for _, tag := range tags {
 		if tag != "" {

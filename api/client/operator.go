@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"praetor/api"
+	"praetor/internal/apitypes"
 )
 
 // Operator manages the cluster: the Raft configuration, the leadership, the
@@ -19,13 +19,13 @@ type Operator struct{ c *Client }
 
 // RaftConfiguration returns the list of servers. With stale, the server that is
 // asked answers from its own state, which needs no leader.
-func (o Operator) RaftConfiguration(ctx context.Context, stale bool) (cfg api.RaftConfiguration, err error) {
+func (o Operator) RaftConfiguration(ctx context.Context, stale bool) (cfg apitypes.RaftConfiguration, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/raft/configuration", switches("stale", stale), &cfg)
 	return cfg, err
 }
 
 // Usage counts the nodes and services of a datacenter. "" means the client's.
-func (o Operator) Usage(ctx context.Context, datacenter string) (u api.Usage, err error) {
+func (o Operator) Usage(ctx context.Context, datacenter string) (u apitypes.Usage, err error) {
 	query := url.Values{}
 	if datacenter != "" {
 		query.Set("dc", datacenter)
@@ -35,21 +35,21 @@ func (o Operator) Usage(ctx context.Context, datacenter string) (u api.Usage, er
 }
 
 // WAN has the server that is asked check which servers of all datacenters it reaches.
-func (o Operator) WAN(ctx context.Context) (servers []api.ServerReach, err error) {
+func (o Operator) WAN(ctx context.Context) (servers []apitypes.ServerReach, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/wan", nil, &servers)
 	return servers, err
 }
 
 // Datacenters returns which cluster has each datacenter's name, and which clusters
 // wait to be accepted.
-func (o Operator) Datacenters(ctx context.Context) (all []api.DatacenterBinding, err error) {
+func (o Operator) Datacenters(ctx context.Context) (all []apitypes.DatacenterBinding, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/datacenters", nil, &all)
 	return all, err
 }
 
 // AcceptDatacenter gives a name to the cluster that was built in place of the one that
 // had it. cluster selects one of several candidates, and may otherwise be "".
-func (o Operator) AcceptDatacenter(ctx context.Context, name, cluster string) (r api.AcceptResult, err error) {
+func (o Operator) AcceptDatacenter(ctx context.Context, name, cluster string) (r apitypes.AcceptResult, err error) {
 	if name == "" {
 		return r, errors.New("accept a datacenter: the name is empty")
 	}
@@ -89,14 +89,14 @@ func (o Operator) TransferLeader(ctx context.Context, id string) error {
 }
 
 // Autopilot returns the autopilot's configuration.
-func (o Operator) Autopilot(ctx context.Context) (cfg api.AutopilotConfiguration, err error) {
+func (o Operator) Autopilot(ctx context.Context) (cfg apitypes.AutopilotConfiguration, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/autopilot/configuration", nil, &cfg)
 	return cfg, err
 }
 
 // CASAutopilot sets the autopilot's configuration if its ModifyIndex is still
 // cfg.ModifyIndex, so that no other change is lost. It reports whether it did.
-func (o Operator) CASAutopilot(ctx context.Context, cfg api.AutopilotConfiguration) (bool, error) {
+func (o Operator) CASAutopilot(ctx context.Context, cfg apitypes.AutopilotConfiguration) (bool, error) {
 	const path = "/v1/operator/autopilot/configuration"
 	body, err := json.Marshal(cfg)
 	if err != nil {
@@ -109,7 +109,7 @@ func (o Operator) CASAutopilot(ctx context.Context, cfg api.AutopilotConfigurati
 
 // Health returns the leader's report on all servers. An unhealthy server is not
 // an error.
-func (o Operator) Health(ctx context.Context) (h api.OperatorHealth, err error) {
+func (o Operator) Health(ctx context.Context) (h apitypes.OperatorHealth, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/autopilot/health", nil, &h)
 	var answer *Error
 	if errors.As(err, &answer) && answer.Status == http.StatusTooManyRequests && strings.HasPrefix(answer.Message, "{") {
@@ -120,14 +120,14 @@ func (o Operator) Health(ctx context.Context) (h api.OperatorHealth, err error) 
 
 // State returns the leader's report on all servers in a newer form: by ID, and
 // with the list of voters.
-func (o Operator) State(ctx context.Context) (s api.AutopilotState, err error) {
+func (o Operator) State(ctx context.Context) (s apitypes.AutopilotState, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/autopilot/state", nil, &s)
 	return s, err
 }
 
 // Keyrings returns the keys that encrypt gossip, by pool. localOnly leaves out
 // other datacenters.
-func (o Operator) Keyrings(ctx context.Context, localOnly bool) (rings []api.Keyring, err error) {
+func (o Operator) Keyrings(ctx context.Context, localOnly bool) (rings []apitypes.Keyring, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/keyring", switches("local-only", localOnly), &rings)
 	return rings, err
 }

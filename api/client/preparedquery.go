@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 
-	"praetor/api"
 	"praetor/catalog"
+	"praetor/internal/apitypes"
 )
 
 // Query creates and executes prepared queries.
@@ -53,7 +53,7 @@ func (k Query) list(ctx context.Context, path string, o QueryOptions) (list []ca
 
 // Execute executes the query with this ID or name and returns the result. If
 // the query does not exist, IsMissing is true of the error.
-func (k Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (found api.QueryExecution, meta QueryMeta, err error) {
+func (k Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (found apitypes.QueryExecution, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, "/v1/query/"+idOrName+"/execute", o.values(), &found)
 	return found, metaOf(h), err
 }
@@ -61,7 +61,7 @@ func (k Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (fo
 // Explain returns the query that would be executed. If it is a template, it is
 // filled in.
 func (k Query) Explain(ctx context.Context, idOrName string) (*catalog.Query, error) {
-	var x api.QueryExplanation
+	var x apitypes.QueryExplanation
 	_, err := k.c.get(ctx, "/v1/query/"+idOrName+"/explain", nil, &x)
 	return x.Query, err
 }

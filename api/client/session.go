@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"time"
 
-	"praetor/api"
+	"praetor/internal/apitypes"
 )
 
 // Session creates and ends sessions. A session can hold the locks of keys.
@@ -63,11 +63,11 @@ type ServiceCheck struct {
 func (k Session) Create(ctx context.Context, s NewSession) (id string, err error) {
 	body := map[string]any{"Name": s.Name, "Node": s.Node, "Behavior": s.Behavior}
 	if s.TTL > 0 {
-		body["TTL"] = api.Duration(s.TTL)
+		body["TTL"] = apitypes.Duration(s.TTL)
 	}
 	switch {
 	case s.LockDelay > 0:
-		body["LockDelay"] = api.Duration(max(s.LockDelay, time.Millisecond)) // less than 1000 ns would be taken as seconds
+		body["LockDelay"] = apitypes.Duration(max(s.LockDelay, time.Millisecond)) // less than 1000 ns would be taken as seconds
 	case s.LockDelay < 0:
 		body["LockDelay"] = "0s"
 	}

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"praetor/api"
+	"praetor/internal/apitypes"
 	"praetor/kv"
 )
 
@@ -35,28 +35,28 @@ type TxnKV struct {
 // "delete-cas". Services and checks have the same verbs.
 type TxnNode struct {
 	Verb string
-	Node api.Node
+	Node apitypes.Node
 }
 
 // TxnService is an operation on a service of a node.
 type TxnService struct {
 	Verb    string
 	Node    string
-	Service api.Service
+	Service apitypes.Service
 }
 
 // TxnCheck is an operation on a check.
 type TxnCheck struct {
 	Verb  string
-	Check api.CatalogCheckBody
+	Check apitypes.CatalogCheckBody
 }
 
 // TxnResult is what one operation wrote or read. Exactly one field is set.
 type TxnResult struct {
 	KV      *kv.Entry
-	Node    *api.Node
-	Service *api.Service
-	Check   *api.Check
+	Node    *apitypes.Node
+	Service *apitypes.Service
+	Check   *apitypes.Check
 }
 
 // TxnError says why an operation failed. OpIndex counts from 0.

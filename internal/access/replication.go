@@ -11,17 +11,12 @@ import (
 	"time"
 
 	"praetor/internal/acl"
+	"praetor/internal/apitypes"
 	"praetor/internal/lib/radix"
 )
 
-// ReplicationStatus is the answer of /v1/acl/replication.
-type ReplicationStatus struct {
-	Enabled, Running                                           bool
-	SourceDatacenter, ReplicationType                          string
-	ReplicatedIndex, ReplicatedRoleIndex, ReplicatedTokenIndex uint64
-	LastSuccess, LastError                                     time.Time
-	LastErrorMessage                                           string
-}
+// ReplicationStatus is the response of /v1/acl/replication.
+type ReplicationStatus = apitypes.ReplicationStatus
 
 // copier is how copying from the primary datacenter goes on this server.
 type copier struct {

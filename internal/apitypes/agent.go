@@ -1,0 +1,204 @@
+package apitypes
+
+import (
+	"errors"
+
+	"praetor/swim/coordinate"
+)
+
+// Member is a member of the gossip pool, in the JSON of Consul's
+// /v1/agent/members.
+type Member struct {
+	Name   string
+	Addr   string // an IP address
+	Port   uint16
+	Tags   map[string]string // "role" is "consul" on a server and "node" on a client; "dc", "id", "build", "port", ...
+	Status MemberStatus
+
+	// The versions of the gossip protocol that the member speaks. Praetor has
+	// no delegate versions, but Consul's clients expect the fields.
+	ProtocolMin, ProtocolMax, ProtocolCur uint8
+	DelegateMin, DelegateMax, DelegateCur uint8
+}
+
+// MemberStatus is Consul's number for the state of a member.
+type MemberStatus int
+
+// The states of a member.
+const (
+	MemberAlive   MemberStatus = 1
+	MemberLeaving MemberStatus = 2
+	MemberLeft    MemberStatus = 3
+	MemberFailed  MemberStatus = 4
+)
+
+func (s MemberStatus) String() string {
+	switch s {
+	case MemberAlive:
+		return "alive"
+	case MemberLeaving:
+		return "leaving"
+	case MemberLeft:
+		return "left"
+	case MemberFailed:
+		return "failed"
+	}
+	return "none"
+}
+
+// ErrAlive is the error of Pool.ForceLeave for a member that is alive. The
+// member would contradict, so nothing is done.
+var ErrAlive = errors.New("the member is alive, so nothing was done: stop its agent first")
+
+// Self is the answer of /v1/agent/self.
+type Self struct {
+	Config      SelfConfig
+	DebugConfig map[string]any         // the whole configuration; its fields may change
+	Coord       *coordinate.Coordinate `json:",omitempty"` // in the datacenter; nil if the agent has none
+	Member      Member
+	Stats       map[string]map[string]string // by group: "agent", "consul", "raft", "serf_lan", ...
+	Meta        map[string]string            // of the node
+}
+
+// SelfConfig is the part of an agent's configuration that clients use.
+type SelfConfig struct {
+	Datacenter        string
+	PrimaryDatacenter string
+	NodeName          string
+	NodeID            string
+	Server            bool
+	Revision          string
+	Version           string
+}
+
+// Host is the answer of /v1/agent/host. The fields have Consul's names. A field
+// is zero if the system does not provide the value.
+type Host struct {
+	Memory         HostMemory
+	CPU            []HostCPU
+	Host           HostInfo
+	Disk           HostDisk
+	CollectionTime int64    // nanoseconds since 1970
+	Errors         []string // why some values are missing
+}
+
+// HostMemory is the machine's memory, in bytes.
+type HostMemory struct {
+	Total       uint64  `json:"total"`
+	Available   uint64  `json:"available"`
+	Used        uint64  `json:"used"`
+	UsedPercent float64 `json:"usedPercent"`
+	Free        uint64  `json:"free"`
+	Active      uint64  `json:"active"`
+	Inactive    uint64  `json:"inactive"`
+	Buffers     uint64  `json:"buffers"`
+	Cached      uint64  `json:"cached"`
+	Dirty       uint64  `json:"dirty"`
+	Shared      uint64  `json:"shared"`
+	Slab        uint64  `json:"slab"`
+	PageTables  uint64  `json:"pageTables"`
+	SwapTotal   uint64  `json:"swapTotal"`
+	SwapFree    uint64  `json:"swapFree"`
+	Mapped      uint64  `json:"mapped"`
+}
+
+// HostCPU is one processor.
+type HostCPU struct {
+	CPU        int      `json:"cpu"`
+	VendorID   string   `json:"vendorId"`
+	Family     string   `json:"family"`
+	Model      string   `json:"model"`
+	Stepping   int      `json:"stepping"`
+	PhysicalID string   `json:"physicalId"`
+	CoreID     string   `json:"coreId"`
+	Cores      int      `json:"cores"`
+	ModelName  string   `json:"modelName"`
+	MHz        float64  `json:"mhz"`
+	CacheSize  int      `json:"cacheSize"` // KiB
+	Flags      []string `json:"flags"`
+	Microcode  string   `json:"microcode"`
+}
+
+// HostInfo describes the machine's operating system.
+type HostInfo struct {
+	Hostname        string `json:"hostname"`
+	Uptime          uint64 `json:"uptime"`   // seconds
+	BootTime        uint64 `json:"bootTime"` // seconds since 1970
+	Procs           uint64 `json:"procs"`
+	OS              string `json:"os"`
+	Platform        string `json:"platform"`
+	PlatformFamily  string `json:"platformFamily"`
+	PlatformVersion string `json:"platformVersion"`
+	KernelVersion   string `json:"kernelVersion"`
+	KernelArch      string `json:"kernelArch"`
+	HostID          string `json:"hostId"`
+}
+
+// HostDisk is the file system that contains the agent's data, in bytes.
+type HostDisk struct {
+	Path              string  `json:"path"`
+	FSType            string  `json:"fstype"`
+	Total             uint64  `json:"total"`
+	Free              uint64  `json:"free"`
+	Used              uint64  `json:"used"`
+	UsedPercent       float64 `json:"usedPercent"`
+	InodesTotal       uint64  `json:"inodesTotal"`
+	InodesUsed        uint64  `json:"inodesUsed"`
+	InodesFree        uint64  `json:"inodesFree"`
+	InodesUsedPercent float64 `json:"inodesUsedPercent"`
+}
+
+// Metrics is the answer of /v1/agent/metrics. Counters and samples are
+// totals since the agent started. Subtract two answers to get an interval.
+type Metrics struct {
+	Timestamp string
+	Gauges    []Gauge
+	Points    []struct{} // always empty; Consul's clients expect the field
+	Counters  []Sample
+	Samples   []Sample
+}
+
+// Gauge is a value at one moment.
+type Gauge struct {
+	Name   string // such as "consul.raft.applied_index"
+	Value  float64
+	Labels map[string]string
+}
+
+// Sample summarizes many values. For a counter, they count how often something
+// happened. Otherwise they are durations in milliseconds.
+type Sample struct {
+	Name   string
+	Count  uint64
+	Sum    float64
+	Min    float64
+	Max    float64
+	Mean   float64
+	Stddev float64
+	Labels map[string]string
+
+	quantiles []float64 // the values for the variable quantiles, for Prometheus
+}
+
+// WithQuantiles returns s with the given quantile values. It and Quantiles are
+// functions so that they do not become methods of the public api.Sample.
+func WithQuantiles(s Sample, values []float64) Sample {
+	s.quantiles = values
+	return s
+}
+
+// Quantiles returns the values that WithQuantiles stored in s.
+func Quantiles(s Sample) []float64 { return s.quantiles }
+
+// UserEvent is a user event, in the JSON of Consul's /v1/event/fire and
+// /v1/event/list.
+type UserEvent struct {
+	ID            string // a UUID
+	Name          string
+	Payload       []byte // base64 in JSON; at most swim.MaxEventPayload bytes
+	NodeFilter    string // a regular expression: only for agents whose node name matches
+	ServiceFilter string // only for agents with a service whose name matches
+	TagFilter     string // and that has a matching tag
+	Version       int    // of this format: 1
+	LTime         uint64 // Lamport time; 0 in the answer of fire, as in Consul
+}

@@ -1,0 +1,299 @@
+package apitypes
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"praetor/internal/lib/redact"
+	"praetor/internal/lib/spelling"
+)
+
+// DecodeFields decodes a JSON object into v, a pointer to a struct. The object
+// may have the struct's fields, by their JSON names, and those in others. Every
+// spelling that Consul has ever accepted is accepted: ServiceID, serviceId and
+// service_id.
+//
+// An unknown field is an error: without the field that was meant, a request may
+// delete or replace more than it should. If a field appears twice, the last one
+// counts. null is an object without fields.
+func DecodeFields(b []byte, v any, others ...Fields) error {
+	if string(b) == "null" { // Go and other languages encode a nil map or pointer so
+		return nil
+	}
+	dec := json.NewDecoder(bytes.NewReader(b))
+	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
+		return fmt.Errorf("expected an object, got %.20s", redact.Strict(string(b)))
+	}
+	o := object{reflect.ValueOf(v).Elem(), others}
+	for dec.More() {
+		token, err := dec.Token()
+		if err != nil {
+			return err
+		}
+		var value json.RawMessage
+		if err := dec.Decode(&value); err != nil {
+			return err
+		}
+		name := token.(string) // the tokenizer returns names as strings
+		target, known := o.find(name)
+		switch ignored := o.lenient(); {
+		case !known && ignored != nil:
+			*ignored = append(*ignored, o.unknown(name).Error())
+			continue
+		case !known:
+			return o.unknown(name)
+		case target == Absent && ignored != nil && Absent.UnmarshalJSON(value) != nil:
+			*ignored = append(*ignored, fmt.Sprintf("unsupported field %.40q", name))
+			continue
+		case target == nil || string(value) == "null": // null means the same as no value
+			continue
+		}
+		if err := decodeValue(value, target); err != nil {
+			return inField(name, err)
+		}
+	}
+	return nil
+}
+
+// Fields are fields of a JSON object that its struct does not have, or that
+// must not be read by their Go type. The value is a pointer to where the field
+// goes. It is nil if the field is ignored: clients send back an index, for
+// example, with the object that they have read.
+type Fields map[string]any
+
+// IgnoredFields, as the target of "*", makes an object accept unknown and unsupported
+// fields. It receives a description of each.
+type IgnoredFields []string
+
+func (o object) lenient() *IgnoredFields {
+	for _, f := range o.others {
+		if ignored, ok := f["*"].(*IgnoredFields); ok {
+			return ignored
+		}
+	}
+	return nil
+}
+
+// common are the fields that every object may have.
+var common = Fields{
+	"Namespace": Absent, "Partition": Absent, "PeerName": Absent,
+	"Token": nil, "WriteRequest": nil, // accepted like ?token
+}
+
+// object is a struct that a JSON object is decoded into.
+type object struct {
+	v      reflect.Value
+	others []Fields // they take precedence over the struct's own fields
+}
+
+// find returns where the value of a field goes. It accepts every spelling.
+func (o object) find(name string) (target any, known bool) {
+	for _, f := range o.others {
+		if n, ok := spelled(f, name); ok && n != "*" {
+			return f[n], true
+		}
+	}
+	own := fieldsOf(o.v.Type())
+	if n, ok := spelled(own, name); ok {
+		return o.v.FieldByIndex(own[n]).Addr().Interface(), true
+	}
+	n, ok := spelled(common, name)
+	return common[n], ok
+}
+
+// spelled returns the key of m that a name stands for.
+func spelled[V any](m map[string]V, name string) (key string, ok bool) {
+	if _, ok := m[name]; ok {
+		return name, true
+	}
+	name = strings.ReplaceAll(name, "_", "")
+	for key := range m {
+		if strings.EqualFold(key, name) {
+			return key, true
+		}
+	}
+	return "", false
+}
+
+// structFields caches the results of fieldsOf, by type.
+var structFields sync.Map
+
+// fieldsOf returns the fields of a struct type, embedded structs included, by
+// their JSON names. A value is the field's index for package reflect.
+func fieldsOf(t reflect.Type) map[string][]int {
+	if m, ok := structFields.Load(t); ok {
+		return m.(map[string][]int)
+	}
+	m := map[string][]int{}
+	for _, f := range reflect.VisibleFields(t) {
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); f.IsExported() && !f.Anonymous {
+			m[cmp.Or(name, f.Name)] = f.Index
+		}
+	}
+	structFields.Store(t, m)
+	return m
+}
+
+// unknown returns the error for an unknown field. It suggests the field with
+// the most similar name. If there is none, it lists all fields that have a
+// meaning here.
+func (o object) unknown(name string) error {
+	known := map[string]bool{}
+	for n := range fieldsOf(o.v.Type()) {
+		known[n] = true
+	}
+	for _, f := range o.others {
+		for n, target := range f {
+			known[n] = target != nil && target != Absent && n != "*"
+		}
+	}
+	maps.DeleteFunc(known, func(_ string, means bool) bool { return !means })
+	names := slices.Sorted(maps.Keys(known))
+	hint := spelling.DidYouMean(Fold(name), names, Fold)
+	if hint == "" {
+		hint = ": expected " + strings.Join(names, ", ")
+	}
+	return fmt.Errorf("unknown field %.40q%s", name, hint)
+}
+
+// decodeValue is json.Unmarshal, but it refuses unknown fields.
+func decodeValue(b []byte, target any) error {
+	if _, own := target.(json.Unmarshaler); own || b[0] != '{' {
+		return json.Unmarshal(b, target)
+	}
+	dec := json.NewDecoder(bytes.NewReader(b))
+	dec.DisallowUnknownFields()
+	err := dec.Decode(target)
+	if err != nil {
+		if name, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
+			return fmt.Errorf("unknown field %.40s", name)
+		}
+	}
+	return err
+}
+
+// Fold maps all spellings of a field's name to one.
+func Fold(name string) string {
+	return strings.ToLower(strings.ReplaceAll(name, "_", ""))
+}
+
+// fieldError says which field of a JSON object is wrong.
+type fieldError struct {
+	path   string // such as "Check.Interval"
+	reason string
+}
+
+func (e *fieldError) Error() string { return e.path + ": " + e.reason }
+
+// inField adds a field's name to the front of an error.
+func inField(name string, err error) error {
+	var inner *fieldError
+	var wrong *json.UnmarshalTypeError
+	switch {
+	case errors.As(err, &inner):
+		return &fieldError{name + "." + inner.path, inner.reason}
+	case errors.As(err, &wrong):
+		if wrong.Field != "" {
+			name += "." + wrong.Field
+		}
+		return &fieldError{name, "expected " + jsonName(wrong.Type) + ", got " + wrong.Value}
+	}
+	return &fieldError{name, err.Error()}
+}
+
+// jsonName describes a type in the words of JSON.
+func jsonName(t reflect.Type) string {
+	switch t.Kind() {
+	case reflect.String:
+		return "a string"
+	case reflect.Bool:
+		return "true or false"
+	case reflect.Int, reflect.Int64, reflect.Uint64:
+		return "a whole number"
+	case reflect.Slice:
+		return "a list"
+	}
+	return "an object"
+}
+
+// Duration is a time.Duration that is a string such as "10s" in JSON. A number
+// of nanoseconds is accepted too.
+type Duration time.Duration
+
+func (d Duration) String() string { return time.Duration(d).String() }
+
+// MarshalJSON writes the duration as a string.
+func (d Duration) MarshalJSON() ([]byte, error) { return json.Marshal(d.String()) }
+
+// UnmarshalJSON reads a duration from a string or from a number.
+func (d *Duration) UnmarshalJSON(b []byte) error {
+	var s string
+	var n int64
+	var f float64
+	switch {
+	case json.Unmarshal(b, &n) == nil:
+		*d = Duration(n)
+		return nil
+	case json.Unmarshal(b, &f) == nil && math.Abs(f) < math.MaxInt64: // as in 1e9
+		*d = Duration(f)
+		return nil
+	case json.Unmarshal(b, &s) == nil && s == "":
+		return nil
+	}
+	parsed, err := time.ParseDuration(s)
+	if err != nil {
+		return fmt.Errorf(`invalid duration %.40s, expected one such as "10s"`, redact.Strict(string(b)))
+	}
+	*d = Duration(parsed)
+	return nil
+}
+
+// unsupported is a field of a feature that Praetor does not have. An empty
+// value loses nothing and is accepted. Any other is an error, so that the
+// client knows.
+type unsupported struct{ _ byte }
+
+// Absent is the target of every unsupported field.
+var Absent = new(unsupported)
+
+// UnmarshalJSON accepts only values without a meaning.
+func (*unsupported) UnmarshalJSON(b []byte) error {
+	var v any
+	if err := json.Unmarshal(b, &v); err != nil {
+		return err
+	}
+	if !empty(v) {
+		return errors.New("is not supported by this version")
+	}
+	return nil
+}
+
+// empty reports whether a JSON value has no meaning. An object has none if none
+// of its values has one. Clients send back services as they have read them, and
+// in Consul's answers a service outside the mesh has {"Proxy": {"Mode": ""}}
+// and {"Connect": {"Native": false}}. There is one exception: an empty sidecar
+// object does have a meaning, because it asks for a sidecar.
+func empty(v any) bool {
+	switch v := v.(type) {
+	case map[string]any:
+		for name, value := range v {
+			if !empty(value) || value != nil && Fold(name) == "sidecarservice" {
+				return false
+			}
+		}
+		return true
+	case []any:
+		return len(v) == 0
+	}
+	return v == nil || v == "" || v == false || v == 0.0 || v == "default"
+}
