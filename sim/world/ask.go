@@ -1,7 +1,6 @@
 package world
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -325,45 +324,6 @@ func requestStep(o *history.Op) string {
 		more += " dc=" + o.Datacenter
 	}
 	return fmt.Sprintf("%s %s%s via %s", o.Kind, o.Key, more, o.Via) + unheard
-}
-
-// line returns the step that makes the request of a locker.
-func (o *lockOp) line() string {
-	via := fmt.Sprintf(" via %s", o.via) + unheard
-	switch o.kind {
-	case lockCreate:
-		return "session " + sessionWords(&o.session) + via
-	case lockRenew:
-		return "renew " + o.session.ID + via
-	case lockDestroy:
-		return "destroy " + o.session.ID + via
-	case lockAcquire:
-		if o.flags > 0 {
-			via = fmt.Sprintf(" flags=%d", o.flags) + via
-		}
-		return "acquire " + o.key + " " + o.session.ID + via
-	case lockCAS:
-		return fmt.Sprintf("cas %s %s index=%d", o.key, o.value, o.want) + via
-	case lockWrite:
-		return "put " + o.key + " " + o.value + via
-	case lockDelete:
-		return "delete " + o.key + via
-	case lockDeleteTree:
-		return "delete-tree " + o.key + via
-	}
-	return "release " + o.key + " " + o.session.ID + via
-}
-
-// sessionWords returns the arguments of a step that begins the session.
-func sessionWords(x *kv.Session) string {
-	words := fmt.Sprintf("%s on=%s ttl=%v", x.ID, x.Node, x.TTL)
-	if x.LockDelay > 0 {
-		words += fmt.Sprintf(" delay=%v", x.LockDelay)
-	}
-	if x.Behavior == kv.BehaviorDelete {
-		words += " behavior=delete"
-	}
-	return words + " checks=" + cmp.Or(strings.Join(x.NodeChecks, ","), "none")
 }
 
 // registration returns the step that registers the instance.

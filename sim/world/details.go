@@ -6,6 +6,7 @@ import (
 
 	"praetor/sim/check"
 	"praetor/sim/history"
+	"praetor/sim/internal/workload"
 	"praetor/sim/story"
 	"praetor/swim"
 )
@@ -74,15 +75,15 @@ func (w *world) recordRequest(at *host, what string) func(answer string, failed 
 
 // recordLock records a request about a session or a lock. It returns done, extended to
 // record the answer.
-func (w *world) recordLock(via *host, o *lockOp, done func(*lockOp)) func(*lockOp) {
+func (w *world) recordLock(via *host, o *workload.LockOp, done func(*workload.LockOp)) func(*workload.LockOp) {
 	if !w.detailed() {
 		return done
 	}
 	what, _, _ := strings.Cut(o.String(), " via ")
 	what, _, _ = strings.Cut(what, ",")
 	answered := w.recordRequest(via, what)
-	return func(o *lockOp) {
-		answered(o.outcome.String(), o.outcome != history.Acked)
+	return func(o *workload.LockOp) {
+		answered(o.Outcome.String(), o.Outcome != history.Acked)
 		done(o)
 	}
 }

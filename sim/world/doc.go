@@ -35,8 +35,8 @@
 //	wan.go            how the servers of several datacenters know each other
 //	travel.go         requests from one datacenter to another
 //
-//	client.go         clients that read and write keys; locker.go has locks
-//	tokens.go         tokens that are made, used and revoked
+//	workloads.go      the interface to the simulated users (sim/internal/workload)
+//	tokens.go         how agents resolve and cache ACL tokens
 //	services.go       services on the hosts, and their true health
 //	observed.go       what the checkers (package check) can see of a world
 //	trace.go          the printed trace, its hash, and the failure of a run

@@ -7,14 +7,13 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"time"
 
 	"praetor/catalog"
 	"praetor/dns"
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/sim/check"
-	"praetor/sim/kernel"
+	"praetor/sim/internal/workload"
 )
 
 // resolution is one question to the DNS of an agent. A dns.Handler asks its
@@ -123,38 +122,6 @@ func (r *resolution) Query(context.Context, *rand.Rand, string, string, catalog.
 // Datacenters implements dns.Source.
 func (r *resolution) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }
 
-// resolver is an app that looks services up, again and again.
-type resolver struct {
-	player  *player
-	rand    *rand.Rand
-	think   time.Duration // the longest time between two look-ups
-	queries bool          // it also uses prepared queries
-	made    int           // of those, by it
-	stopped bool
-}
-
-// ask makes one look-up at the agent of a host that runs.
-func (r *resolver) ask() {
-	if r.stopped {
-		return
-	}
-	r.player.after(kernel.Uniform(r.rand, 0, r.think), r.ask)
-	hs, names := r.player.upIn(r.player.group), r.player.serviceNames()
-	pick, which := r.rand.Uint64(), r.rand.Uint64()
-	if len(hs) == 0 || len(names) == 0 {
-		return
-	}
-	h, name := hs[pick%uint64(len(hs))], names[which%uint64(len(names))]
-	if r.queries && h.proc.server != nil && r.rand.IntN(2) == 0 {
-		r.query(h, name)
-		return
-	}
-	if r.player.requests != nil {
-		r.player.made(fmt.Sprintf("lookup %s via %s nowait=1", name, h.name))
-	}
-	r.player.resolve(h, name, func(check.Answer) {})
-}
-
 // serviceNames returns the services that are or were registered, sorted.
 func (w *world) serviceNames() []string {
 	var names []string
@@ -175,7 +142,7 @@ type resolved struct {
 
 func (r resolved) String() string { return fmt.Sprintf("dns: %s: %v", r.service, r.Answer) }
 
-func (r resolved) mix(t *trace) { t.text(r.String()) }
+func (r resolved) Mix(t workload.Hash) { t.Text(r.String()) }
 
 // resolve looks a service up, and checks the answer.
 func (w *world) resolve(h *host, service string, done func(check.Answer)) {
@@ -187,15 +154,6 @@ func (w *world) resolve(h *host, service string, done func(check.Answer)) {
 		w.check.Discovery.LookedUp(h, service, begin, a)
 		done(a)
 	})
-}
-
-// createQuery returns the command that stores a prepared query. One with a
-// session ends with it. One with other datacenters asks those if there are no
-// instances here.
-func createQuery(id, name, service, session string, failover ...string) []byte {
-	return state.CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: &catalog.Query{
-		ID: id, Name: name, Session: session, Service: catalog.ServiceQuery{Service: service, Failover: catalog.QueryFailover{Datacenters: failover}},
-	}})
 }
 
 // execute executes a prepared query at an agent, as the API does, and holds the answer
@@ -241,23 +199,4 @@ func placesOf(is []catalog.Instance) (a check.Answer) {
 	}
 	slices.SortFunc(a.Places, check.ComparePlaces)
 	return a
-}
-
-// query makes one use of a prepared query, for the instances of a service, at
-// the server on a host: it is executed, or stored if there is none; bound to a
-// session, if there are some, as often as not.
-func (r *resolver) query(h *host, service string) {
-	name := "q-" + service
-	bind, which := r.rand.IntN(2) == 0, r.rand.Uint64()
-	r.player.execute(h, name, r.rand, func(a check.Answer) {
-		if !errors.Is(a.Err, catalog.ErrNoQuery) || h.proc == nil {
-			return
-		}
-		r.made++
-		session := ""
-		if xs, _ := h.proc.server.View().KV.Sessions(nil); bind && len(xs) > 0 {
-			session = xs[which%uint64(len(xs))].ID
-		}
-		h.proc.submit(createQuery(fmt.Sprintf("%s.%d", name, r.made), name, service, session), func(server.Answer) {})
-	})
 }

@@ -13,6 +13,7 @@ import (
 	"praetor/internal/server"
 	"praetor/sim/check"
 	"praetor/sim/fault"
+	"praetor/sim/internal/workload"
 	"praetor/sim/kernel"
 	"praetor/sim/scenario"
 	"praetor/sim/story"
@@ -60,16 +61,17 @@ type player struct {
 	scenario *scenario.Scenario
 	step     scenario.Step // that is running
 	it       *host
-	group    int              // the group that the next steps are about
-	led      *host            // who led when a step last expected a leader, or nil
-	quorum   []*host          // the servers that recovered last
-	stranded bool             // so many servers lost their disks that no quorum is left
-	timed    int              // the line of the last "when TIME" that struck, or 0
-	healed   int              // how often all faults were healed
-	marks    []time.Duration  // the marks that were passed; times of steps count from the last one
-	restores int              // of backups, so far
-	known    map[string]known // what the steps learned of each key
-	done     *[]time.Duration // collects when each step ended; or nil
+	group    int                       // the group that the next steps are about
+	led      *host                     // who led when a step last expected a leader, or nil
+	quorum   []*host                   // the servers that recovered last
+	stranded bool                      // so many servers lost their disks that no quorum is left
+	timed    int                       // the line of the last "when TIME" that struck, or 0
+	healed   int                       // how often all faults were healed
+	marks    []time.Duration           // the marks that were passed; times of steps count from the last one
+	restores int                       // of backups, so far
+	known    map[string]workload.Known // what the steps learned of each key
+	load     *workload.Set             // created by workloads on first use
+	done     *[]time.Duration          // collects when each step ended; or nil
 }
 
 // InRepository is the command that starts the simulator in the root of the repository.

@@ -133,3 +133,13 @@ func (p *player) one(word string) (*host, error) {
 func (p *player) members() []*host {
 	return slices.DeleteFunc(slices.Clone(p.world.hosts), func(h *host) bool { return h.group != p.group })
 }
+
+// liveIn returns the servers of a group that run.
+func (w *world) liveIn(group int) []*host { return inGroup(w.live(), group) }
+
+// upIn returns the hosts of a group whose agents run.
+func (w *world) upIn(group int) []*host { return inGroup(w.up(), group) }
+
+func inGroup(hs []*host, group int) []*host {
+	return slices.DeleteFunc(hs, func(h *host) bool { return h.group != group })
+}

@@ -1,8 +1,6 @@
 package world
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -10,7 +8,7 @@ import (
 	"praetor/internal/local"
 	"praetor/internal/roster"
 	"praetor/sim/check"
-	"praetor/sim/kernel"
+	"praetor/sim/internal/workload"
 )
 
 // maintain puts the host, or a service on it, into maintenance or takes it out.
@@ -52,53 +50,6 @@ func (h *host) forget() {
 	clear(h.maintained)
 }
 
-// operator runs services on the hosts. It registers each one, and later changes
-// its health, or deregisters it and registers it again.
-type operator struct {
-	world   *world
-	rand    *rand.Rand
-	flip    time.Duration // the mean time between two changes
-	apps    []*app
-	tags    int // that it has given out
-	stopped bool
-}
-
-// addServices registers n instances of services s1, s2 and so on, in turn over
-// the hosts of the group.
-func (p *player) addServices(n, names int, flip time.Duration) error {
-	hs := p.members()
-	o := &operator{world: p.world, rand: kernel.Stream(p.seed, fmt.Sprintf("services %d", len(p.operators))), flip: flip}
-	for i := range n {
-		h, name := hs[i%len(hs)], fmt.Sprintf("s%d", 1+i%names)
-		a, err := h.install(definition(o.rand, name, fmt.Sprintf("%s-%d", name, len(h.apps)+1)))
-		if err != nil {
-			return err
-		}
-		o.apps = append(o.apps, a)
-	}
-	p.operators = append(p.operators, o)
-	if flip > 0 {
-		o.rest()
-	}
-	return nil
-}
-
-// definition draws how an instance is checked.
-func definition(r *rand.Rand, name, id string) local.Service {
-	c := local.Check{Probe: local.Probe{Kind: local.KindTTL, TTL: time.Duration(5+r.IntN(10)) * time.Second}}
-	if r.IntN(2) == 0 {
-		every := time.Duration(1+r.IntN(10)) * time.Second
-		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: every, Timeout: every}
-	}
-	if r.IntN(3) == 0 {
-		c.Policy.DeregisterAfter = local.MinDeregisterAfter
-	}
-	if c.Probe.Kind == local.KindHTTP && r.IntN(3) == 0 {
-		c.Policy.FailuresBeforeCritical, c.Policy.SuccessBeforePassing = 1+r.IntN(2), 1+r.IntN(2)
-	}
-	return local.Service{Spec: catalog.Service{Service: name, ID: id}, Checks: []local.Check{c}}
-}
-
 // install begins to run an instance and registers it as soon as there is an
 // agent.
 func (h *host) install(def local.Service) (*app, error) {
@@ -126,63 +77,6 @@ func (a *app) enroll() {
 	} else if !ok {
 		a.host.world.after(enrollAgain, a.enroll)
 	}
-}
-
-func (o *operator) rest() {
-	if !o.stopped {
-		o.world.after(kernel.Uniform(o.rand, 0, 2*o.flip), o.act)
-	}
-}
-
-// retag registers an instance with another tag, and soon with one more: the
-// second time often while its agent still writes the first one.
-func (o *operator) retag(a *app) {
-	next := func() {
-		if a.known > 0 && !o.stopped {
-			o.tags++
-			a.def.Spec.Tags = []string{fmt.Sprintf("v%d", o.tags)}
-			a.enroll()
-		}
-	}
-	next()
-	o.world.after(kernel.Uniform(o.rand, 0, 50*time.Millisecond), next)
-}
-
-// act changes one instance: usually its health, and sometimes whether it is
-// registered.
-func (o *operator) act() {
-	a := o.apps[o.rand.IntN(len(o.apps))]
-	what := o.rand.IntN(8)
-	switch {
-	case o.stopped:
-		return
-	case a.known == 0 && a.host.proc != nil:
-		a.enroll()
-	case what == 0 && a.known > 0:
-		if o.world.requests != nil {
-			o.world.made(fmt.Sprintf("deregister %s %s", a.host.name, a.def.Spec.ID))
-		}
-		a.host.deregister(a.def.Spec.ID)
-	case what == 1 && a.known > 0:
-		o.retag(a)
-	case what < 3:
-		o.turn(a, catalog.Critical)
-	case what == 3:
-		o.turn(a, catalog.Warning)
-	case what == 4:
-		o.turn(a, silent)
-	default:
-		o.turn(a, catalog.Passing)
-	}
-	o.rest()
-}
-
-// turn gives an instance another health.
-func (o *operator) turn(a *app, status string) {
-	if o.world.requests != nil {
-		o.world.made(fmt.Sprintf("turn %s %s %s", a.host.name, a.def.Spec.ID, status))
-	}
-	a.turn(status)
 }
 
 var ruleFlap = check.NewRule("no flap deregisters a healthy service", "praetor, local state",
@@ -316,13 +210,9 @@ func (a *app) told() {
 	}
 }
 
-// silent is what turns an instance into one that does not report to its check;
-// how it is stays as it was.
-const silent = "silent"
-
 // turn gives an instance another health, or lets it stop to report.
 func (a *app) turn(status string) {
-	if a.silent = status == silent; !a.silent {
+	if a.silent = status == workload.Silent; !a.silent {
 		a.status = status
 	}
 	a.since, a.turns = a.host.world.now, a.turns+1

@@ -12,6 +12,7 @@ import (
 	"praetor/raft"
 	"praetor/sim/check"
 	"praetor/sim/history"
+	"praetor/sim/internal/workload"
 	"praetor/sim/story"
 )
 
@@ -62,20 +63,19 @@ func (t *trace) line(at time.Duration, who, format string, args ...any) {
 }
 
 // note adds n to the hash, and prints it if the trace is verbose.
-func (t *trace) note(at time.Duration, who string, n noted) {
+func (t *trace) note(at time.Duration, who string, n workload.Event) {
 	t.mix(uint64(at))
-	n.mix(t)
+	n.Mix(traceHash{t})
 	if t.shows() {
 		t.out.Write(formatLine(nil, at, who, "%v", n))
 	}
 }
 
-// noted is an event that only a verbose trace prints. It adds its distinguishing
-// values to the hash itself, which is cheaper than formatting its text.
-type noted interface {
-	fmt.Stringer
-	mix(t *trace)
-}
+// traceHash exposes the hash of a trace to workload events.
+type traceHash struct{ t *trace }
+
+func (h traceHash) Mix(v uint64)  { h.t.mix(v) }
+func (h traceHash) Text(s string) { h.t.text(s) }
 
 // shows reports whether messages and notes are printed.
 func (t *trace) shows() bool { return t.out != nil && t.verbose }

@@ -11,6 +11,7 @@ import (
 
 	"praetor/sim/fault"
 	"praetor/sim/history"
+	"praetor/sim/internal/workload"
 	"praetor/sim/scenario"
 )
 
@@ -77,11 +78,11 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"watch":       clientRequest(history.Get),
 	"repeat":      (*player).repeat,
 
-	"session": lockRequest(lockCreate),
-	"renew":   lockRequest(lockRenew),
-	"destroy": lockRequest(lockDestroy),
-	"acquire": lockRequest(lockAcquire),
-	"release": lockRequest(lockRelease),
+	"session": lockRequest(workload.LockCreate),
+	"renew":   lockRequest(workload.LockRenew),
+	"destroy": lockRequest(workload.LockDestroy),
+	"acquire": lockRequest(workload.LockAcquire),
+	"release": lockRequest(workload.LockRelease),
 
 	"register":           (*player).registerService,
 	"deregister":         (*player).deregisterService,
@@ -98,13 +99,13 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"query":              (*player).prepare,
 	"execute":            (*player).executeStep,
 
-	"clients":  (*player).startClients,
-	"lockers":  (*player).startLockers,
-	"services": (*player).startServices,
-	"flood":    (*player).flood,
-	"users":    (*player).startUsers,
-	"lookups":  (*player).startLookups,
-	"tokens":   (*player).startTokens,
+	"clients":  workloadStep((*workload.Set).StartClients),
+	"lockers":  workloadStep((*workload.Set).StartLockers),
+	"services": workloadStep((*workload.Set).StartServices),
+	"flood":    workloadStep((*workload.Set).Flood),
+	"users":    workloadStep((*workload.Set).StartUsers),
+	"lookups":  workloadStep((*workload.Set).StartLookups),
+	"tokens":   workloadStep((*workload.Set).StartTokens),
 	"stop":     (*player).stopClients,
 
 	"restore": (*player).restore,
@@ -124,13 +125,18 @@ var actions = map[string]func(*player, scenario.Step) error{
 
 func init() { actions["when"] = (*player).when } // here, as it refers to actions
 
+// workloadStep returns the action for a step that package workload implements.
+func workloadStep(do func(*workload.Set, scenario.Step) error) func(*player, scenario.Step) error {
+	return func(p *player, st scenario.Step) error { return do(p.workloads(), st) }
+}
+
 // clientRequest returns the action for one request of a client.
 func clientRequest(kind history.Kind) func(*player, scenario.Step) error {
 	return func(p *player, st scenario.Step) error { return p.operate(st, kind) }
 }
 
 // lockRequest returns the action for one request about a session or a lock.
-func lockRequest(kind lockKind) func(*player, scenario.Step) error {
+func lockRequest(kind workload.LockKind) func(*player, scenario.Step) error {
 	return func(p *player, st scenario.Step) error { return p.lockStep(st, kind) }
 }
 

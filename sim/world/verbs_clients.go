@@ -12,9 +12,9 @@ import (
 	"praetor/catalog"
 	"praetor/internal/server"
 	"praetor/internal/state"
-	"praetor/kv"
 	"praetor/sim/check"
 	"praetor/sim/history"
+	"praetor/sim/internal/workload"
 	"praetor/sim/scenario"
 )
 
@@ -42,74 +42,9 @@ func (p *player) viaAgent(st scenario.Step) (*host, error) {
 	return nil, fmt.Errorf("no server runs")
 }
 
-// startClients starts clients.
-func (p *player) startClients(st scenario.Step) error {
-	n, err := strconv.Atoi(st.Args[0])
-	if err != nil || n < 0 || n > 1000 {
-		return fmt.Errorf("%q is not a number up to 1000", st.Args[0])
-	}
-	keys := 4
-	if s, ok := st.Named["keys"]; ok {
-		if keys, err = strconv.Atoi(s); err != nil || keys < 1 {
-			return fmt.Errorf("keys=%s: not a positive number", s)
-		}
-	}
-	think, err := st.Duration("think", 50*time.Millisecond)
-	if err != nil {
-		return err
-	}
-	group := p.group
-	via := func() []*host { return p.liveIn(group) }
-	if p.datacenters > 0 {
-		via = func() []*host { return p.upIn(group) } // client agents, too
-	}
-	if word, ok := st.Named["via"]; ok {
-		hs, err := p.hostsOf(word)
-		if err != nil {
-			return err
-		}
-		via = func() []*host {
-			return slices.DeleteFunc(slices.Clone(hs), func(h *host) bool { return h.proc == nil || h.proc.server == nil })
-		}
-	}
-	spec := clientSpec{keys: keys, think: think, via: via, mix: usual, stick: st.Named["stick"] == "1", datacenter: st.Named["dc"]}
-	if dc := spec.datacenter; dc != "" && (p.datacenters == 0 || dc != "any" && p.datacenterNamed(dc) == 0) {
-		return fmt.Errorf("dc=%s: there is no such datacenter", dc)
-	}
-	if spec.size, err = st.Number("size"); err != nil || spec.size > kv.MaxValue {
-		return fmt.Errorf("size=%s: not a number up to %d", st.Named["size"], kv.MaxValue)
-	}
-	if s, ok := st.Named["mix"]; ok {
-		if spec.mix, err = parseMix(s); err != nil {
-			return err
-		}
-	}
-	for range n {
-		p.addClient(group, spec)
-	}
-	return nil
-}
-
 // stopClients lets the clients end what they are doing and do no more.
 func (p *player) stopClients(scenario.Step) error {
-	for _, c := range p.clients {
-		c.stopped = true
-	}
-	for _, l := range p.lockers {
-		l.stopped = true
-	}
-	for _, u := range p.users {
-		u.stopped = true
-	}
-	for _, o := range p.operators {
-		o.stopped = true
-	}
-	if p.tokens != nil {
-		p.tokens.stopped = true
-	}
-	for _, r := range p.resolvers {
-		r.stopped = true
-	}
+	p.workloads().Stop()
 	return nil
 }
 
@@ -198,29 +133,29 @@ func (p *player) askOf(st scenario.Step, kind history.Kind, via *host) (a histor
 	a.Mode = state.ReadMode(slices.Index(modeNames[:], word))
 	k := p.known[a.Key]
 	if s := cmp.Or(st.Named["index"], "last"); s != "last" {
-		if k.written, err = strconv.ParseUint(s, 10, 64); err != nil {
+		if k.Written, err = strconv.ParseUint(s, 10, 64); err != nil {
 			return a, fmt.Errorf("index=%s: not a number", s)
 		}
-		k.answer = k.written
+		k.Answer = k.Written
 	}
 	switch {
 	case kind.Conditional():
-		a.Want = k.written
+		a.Want = k.Written
 	case st.Verb == "watch":
 		return a, watchFor(st, &a, k, via)
 	case st.Named["wait"] != "":
-		a.Past = k.answer
+		a.Past = k.Answer
 		a.Wait, err = st.Duration("wait", 0)
 	}
 	return a, err
 }
 
 // watchFor makes of a read one that waits, as a step says.
-func watchFor(st scenario.Step, a *history.Ask, k known, via *host) error {
-	if k.answer == 0 {
-		_, k.answer = via.proc.server.View().KV.Get(a.Key, nil)
+func watchFor(st scenario.Step, a *history.Ask, k workload.Known, via *host) error {
+	if k.Answer == 0 {
+		_, k.Answer = via.proc.server.View().KV.Get(a.Key, nil)
 	}
-	a.Past = max(k.answer, 1)
+	a.Past = max(k.Answer, 1)
 	within, err := st.Duration("within", 0)
 	if err != nil {
 		return err
@@ -254,9 +189,9 @@ func (p *player) learn(op *history.Op) {
 		return
 	}
 	if p.known == nil {
-		p.known = map[string]known{}
+		p.known = map[string]workload.Known{}
 	}
-	for key, k := range told(op) {
+	for key, k := range workload.Told(op) {
 		p.known[key] = k
 	}
 }
@@ -294,7 +229,7 @@ func (p *player) prepare(st scenario.Step) error {
 	if word := st.Named["failover"]; word != "" {
 		failover = strings.Split(word, ",")
 	}
-	return p.writeCatalog(st, createQuery("id-"+st.Args[0], st.Args[0], st.Args[1], st.Named["session"], failover...))
+	return p.writeCatalog(st, workload.CreateQuery("id-"+st.Args[0], st.Args[0], st.Args[1], st.Named["session"], failover...))
 }
 
 // executeStep executes a prepared query and waits for the answer.

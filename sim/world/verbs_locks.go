@@ -3,64 +3,36 @@ package world
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
-	"time"
 
 	"praetor/catalog"
+	"praetor/internal/server"
 	"praetor/kv"
 	"praetor/sim/check"
+	"praetor/sim/history"
+	"praetor/sim/internal/workload"
 	"praetor/sim/scenario"
 )
 
-// startLockers starts clients that take locks.
-func (p *player) startLockers(st scenario.Step) (err error) {
-	n, err := strconv.Atoi(st.Args[0])
-	if err != nil || n < 1 || n > 1000 {
-		return fmt.Errorf("%q is not a number from 1 to 1000", st.Args[0])
-	}
-	s := lockerSpec{cas: st.Named["cas"] == "1", flags: st.Named["flags"] == "1"}
-	if s.keys, err = st.Number("keys"); err != nil {
-		return err
-	}
-	s.keys = cmp.Or(s.keys, 2)
-	if s.think, err = st.Duration("think", 200*time.Millisecond); err != nil {
-		return err
-	}
-	if s.ttl, err = st.Duration("ttl", 3*time.Second); err != nil {
-		return err
-	}
-	if s.delay, err = st.Duration("delay", time.Second); err != nil {
-		return err
-	}
-	if s.strays, err = st.Number("strays"); err != nil || s.strays > 100 {
-		return fmt.Errorf("strays=%s: not a number up to 100", st.Named["strays"])
-	}
-	for range n {
-		p.addLocker(p.group, s)
-	}
-	return nil
-}
-
 // lockStep is one request about a session or a lock.
-func (p *player) lockStep(st scenario.Step, kind lockKind) error {
+func (p *player) lockStep(st scenario.Step, kind workload.LockKind) error {
 	via, err := p.via(st)
 	if via == nil || err != nil {
 		return err
 	}
 	p.check.Sessions.Use()
-	o := &lockOp{kind: kind, client: "client"}
+	o := &workload.LockOp{Kind: kind, Client: "client"}
 	switch kind {
-	case lockCreate:
-		if o.session, err = p.newSession(st); err != nil {
+	case workload.LockCreate:
+		if o.Session, err = p.newSession(st); err != nil {
 			return err
 		}
-	case lockRenew, lockDestroy:
-		o.session.ID = st.Args[0]
+	case workload.LockRenew, workload.LockDestroy:
+		o.Session.ID = st.Args[0]
 	default:
-		o.key, o.session.ID = st.Args[0], st.Args[1]
-		p.check.Locks(o.key)
-		if o.flags, err = st.Number("flags"); err != nil {
+		o.Key, o.Session.ID = st.Args[0], st.Args[1]
+		p.check.Locks(o.Key)
+		if o.Flags, err = st.Number("flags"); err != nil {
 			return err
 		}
 	}
@@ -69,13 +41,13 @@ func (p *player) lockStep(st scenario.Step, kind lockKind) error {
 		return err
 	}
 	over := false
-	p.lock(via, o, func(o *lockOp) {
+	p.lock(via, o, func(o *workload.LockOp) {
 		over = true
 		p.say("client", "%v", o)
-		if took := o.end - o.begin; took > within {
+		if took := o.End - o.Begin; took > within {
 			p.Fail(ruleExpected, []string{via.name}, "line %d: %v took %v", st.Line, o, took)
 		}
-		if want := cmp.Or(st.Named["outcome"], "ok"); want != "any" && o.outcome.String() != want {
+		if want := cmp.Or(st.Named["outcome"], "ok"); want != "any" && o.Outcome.String() != want {
 			p.Fail(ruleExpected, []string{via.name}, "line %d: %v, not %s", st.Line, o, want)
 		}
 	})
@@ -107,4 +79,32 @@ func (p *player) newSession(st scenario.Step) (x kv.Session, err error) {
 	}
 	x.Node = on // whether it runs or not: the catalog has it
 	return x, nil
+}
+
+// lock carries out a request through a server that runs. done is called once,
+// with how it ended.
+func (w *world) lock(via *host, o *workload.LockOp, done func(*workload.LockOp)) {
+	o.Via, o.Begin = via.name, w.now
+	if o.Kind == workload.LockDestroy {
+		w.check.Sessions.Destroys(o.Session.ID)
+	}
+	done = w.recordLock(via, o, done)
+	via.proc.submit(o.Command(), func(a server.Answer) {
+		o.End, o.Outcome, o.Index, o.Err = w.now, lockOutcome(a), a.Result.Index, a.Err
+		if a.Result.Err != "" {
+			o.Err = fmt.Errorf("%s", a.Result.Err)
+		}
+		if o.Kind == workload.LockCreate || o.Kind == workload.LockRenew {
+			w.check.Sessions.Renewed(o.Session.ID, o.Begin, o.Outcome == history.Acked)
+		}
+		done(o)
+	})
+}
+
+// lockOutcome says what may be concluded from an answer.
+func lockOutcome(a server.Answer) history.Outcome {
+	if a.Err == nil && !a.Result.OK && a.Result.Err == "" {
+		return history.Unmet
+	}
+	return outcomeOf(history.Put, a)
 }

@@ -194,9 +194,7 @@ func (p *player) progress(scenario.Step) error {
 	if len(p.quorum) == 0 {
 		return nil
 	}
-	for _, c := range p.clients {
-		c.stopped = true
-	}
+	p.workloads().StopClients()
 	p.runUntil(p.now+check.BoundFound, func() bool { p.keepUp(); return p.quorumLed() || p.quorumFound() })
 	for _, stage := range []struct {
 		rule  *check.Rule

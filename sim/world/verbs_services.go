@@ -13,6 +13,7 @@ import (
 	"praetor/internal/state"
 	"praetor/sim/check"
 	"praetor/sim/fault"
+	"praetor/sim/internal/workload"
 	"praetor/sim/kernel"
 	"praetor/sim/scenario"
 	"praetor/swim"
@@ -109,7 +110,7 @@ func (p *player) eachAgent(word string, do func(*host) (bool, error)) error {
 // turnService gives the instances of that ID on some hosts another health.
 func (p *player) turnService(st scenario.Step) error {
 	status := st.Args[2]
-	if !slices.Contains([]string{catalog.Passing, catalog.Warning, catalog.Critical, silent}, status) {
+	if !slices.Contains([]string{catalog.Passing, catalog.Warning, catalog.Critical, workload.Silent}, status) {
 		return fmt.Errorf("%s is none of passing, warning, critical and silent", status)
 	}
 	hs, err := p.hostsOf(st.Args[0])
@@ -197,44 +198,6 @@ func (p *player) writeCatalog(st scenario.Step, cmd []byte) error {
 			p.say(via.name, "catalog: a write from outside has failed: %v", a.Err)
 		}
 	})
-	return nil
-}
-
-// startServices registers so many instances, of a few services, over the hosts
-// of the group, and lets their health change now and then.
-func (p *player) startServices(st scenario.Step) error {
-	n, err := strconv.Atoi(st.Args[0])
-	if err != nil || n < 1 || n > 1000 {
-		return fmt.Errorf("%q is not a number from 1 to 1000", st.Args[0])
-	}
-	names := 3
-	if _, ok := st.Named["names"]; ok {
-		if names, err = st.Number("names"); err != nil || names < 1 {
-			return fmt.Errorf("names=%s: not a positive number", st.Named["names"])
-		}
-	}
-	flip, err := st.Duration("flip", 0)
-	if err != nil {
-		return err
-	}
-	return p.addServices(n, names, flip)
-}
-
-// startLookups starts apps that look services up.
-func (p *player) startLookups(st scenario.Step) error {
-	n, err := strconv.Atoi(st.Args[0])
-	if err != nil || n < 1 || n > 1000 {
-		return fmt.Errorf("%q is not a number from 1 to 1000", st.Args[0])
-	}
-	think, err := st.Duration("think", time.Second)
-	if err != nil {
-		return err
-	}
-	for range n {
-		r := &resolver{player: p, rand: kernel.Stream(p.seed, fmt.Sprintf("resolver %d", len(p.resolvers)+1)), think: think, queries: st.Named["queries"] == "1"}
-		p.resolvers = append(p.resolvers, r)
-		p.after(kernel.Uniform(r.rand, 0, think), r.ask)
-	}
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"praetor/internal/lib/spelling"
 	"praetor/sim/check"
+	"praetor/sim/internal/workload"
 	"praetor/sim/scenario"
 )
 
@@ -35,8 +36,7 @@ func vetStep(st scenario.Step) error {
 		return among("kind of packet", st.Args[2], packetKinds)
 	}
 	if text, ok := st.Named["mix"]; ok {
-		_, err := parseMix(text)
-		return err
+		return workload.CheckMix(text)
 	}
 	return nil
 }

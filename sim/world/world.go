@@ -11,6 +11,7 @@ import (
 	"praetor/internal/state"
 	"praetor/sim/check"
 	"praetor/sim/fault"
+	"praetor/sim/internal/workload"
 	"praetor/sim/kernel"
 	"praetor/sim/scenario"
 )
@@ -37,12 +38,6 @@ type world struct {
 	hosts     []*host
 	observed  []check.Host // the same hosts, for the checkers
 	net       network
-	clients   []*client
-	lockers   []*locker
-	users     []*user
-	operators []*operator
-	resolvers []*resolver
-	tokens    *tokenWork // or nil
 	triggers  []*trigger
 	record    *recorder // nil: the run is not recorded
 	check     *check.Checkers
@@ -199,4 +194,4 @@ func (w *world) say(who, format string, args ...any) {
 }
 
 // note adds a line that only a verbose trace shows.
-func (w *world) note(who string, n noted) { w.trace.note(w.now, who, n) }
+func (w *world) note(who string, n workload.Event) { w.trace.note(w.now, who, n) }

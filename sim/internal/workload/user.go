@@ -1,4 +1,4 @@
-package world
+package workload
 
 import (
 	"bytes"
@@ -9,7 +9,7 @@ import (
 
 	"praetor/internal/server"
 	"praetor/internal/state"
-	"praetor/sim/history"
+	"praetor/sim/check"
 	"praetor/sim/kernel"
 	"praetor/sim/model"
 	"praetor/sim/scenario"
@@ -18,7 +18,7 @@ import (
 // user is a program that sends random commands of every kind to any server. It does
 // not wait for answers, and makes no sense of them: package model judges them.
 type user struct {
-	player   *player
+	*Set
 	name     string
 	group    int
 	rand     *rand.Rand
@@ -28,7 +28,8 @@ type user struct {
 	stopped  bool
 }
 
-func (p *player) startUsers(st scenario.Step) error {
+// StartUsers runs the "users" step, which starts clients that submit random commands.
+func (s *Set) StartUsers(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 1000 {
 		return fmt.Errorf("%q is not a number from 1 to 1000", st.Args[0])
@@ -37,11 +38,11 @@ func (p *player) startUsers(st scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	p.check.Stores.Model()
+	s.check.Stores.Model()
 	for range n {
-		name := fmt.Sprintf("u%d", len(p.users)+1)
-		u := &user{player: p, name: name, group: p.group, rand: kernel.Stream(p.seed, "user "+name), think: think, restores: st.Named["restores"] == "1"}
-		p.users = append(p.users, u)
+		name := fmt.Sprintf("u%d", len(s.users)+1)
+		u := &user{Set: s, name: name, group: s.world.Group(), rand: kernel.Stream(s.seed, "user "+name), think: think, restores: st.Named["restores"] == "1"}
+		s.users = append(s.users, u)
 		u.next()
 	}
 	return nil
@@ -52,8 +53,8 @@ func (u *user) next() {
 	if u.stopped {
 		return
 	}
-	u.player.after(kernel.Uniform(u.rand, time.Millisecond, u.think), u.next)
-	live := u.player.liveIn(u.group)
+	u.world.After(kernel.Uniform(u.rand, time.Millisecond, u.think), u.next)
+	live := u.liveIn(u.group)
 	if len(live) == 0 {
 		return
 	}
@@ -62,55 +63,47 @@ func (u *user) next() {
 		u.saveOrRestore(via)
 		return
 	}
-	if v := via.proc.server.View(); u.rand.IntN(20) == 0 { // what the model leaves to the comparison of servers
+	if v := view(via); u.rand.IntN(20) == 0 { // what the model leaves to the comparison of servers
 		config := v.AutopilotConfig()
 		config.MaxTrailingLogs = 250 + u.rand.Uint64N(3)
-		via.proc.submit(state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Answer) {})
+		u.world.Submit(via.Agent(), state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Answer) {})
 	}
-	for n := 1 + u.rand.IntN(4); n > 0 && via.proc != nil; n-- {
-		p := via.proc
-		c := model.Draw(u.rand, p.server.View())
-		u.player.check.Stores.Submits(c)
+	for n := 1 + u.rand.IntN(4); n > 0 && via.Agent() != nil; n-- {
+		p := via.Agent()
+		c := model.Draw(u.rand, p.Server().View())
+		u.check.Stores.Submits(c)
 		command := c.Encode()
-		p.submit(command, func(a server.Answer) {
-			u.player.note(u.name, commanded{c, a})
+		u.world.Submit(p, command, func(a server.Answer) {
+			u.world.Note(u.name, commanded{c, a})
 			if a.Err == nil {
-				u.player.check.Stores.Result(p, command, a.Result)
+				u.check.Stores.Result(p, command, a.Result)
 			}
 		})
 	}
 }
 
 // saveOrRestore saves a backup of a server's state, and the next time restores it.
-func (u *user) saveOrRestore(via *host) {
-	p := u.player
+func (u *user) saveOrRestore(via check.Host) {
 	if u.backup == nil {
 		var saved bytes.Buffer
-		state.SaveState(&saved, via.proc.server.View()) // a buffer takes everything
+		state.SaveState(&saved, view(via)) // a buffer takes everything
 		u.backup = saved.Bytes()
 		return
 	}
-	p.restores++
-	commands := model.Restore(uint64(p.restores), u.backup, 4096)
+	u.world.Restore(u.name, via, u.backup)
 	u.backup = nil
-	// To the rules for clients it is a deletion of all keys.
-	op := &history.Op{Ask: history.Ask{Kind: history.DeleteTree}, Client: u.name, Via: via.name, Group: via.group, Begin: p.now}
-	p.check.Begun(op)
-	p.check.Restores([]*history.Op{op}, commands[len(commands)-1])
-	p.say(u.name, "restores its backup")
-	p.send(via, &restore{writes: []*history.Op{op}}, commands)
 }
 
-// flood writes so many keys that the store treats their deletion in another way.
-func (p *player) flood(scenario.Step) error {
-	live := p.liveIn(p.group)
+// Flood writes so many keys that the store treats their deletion in another way.
+func (s *Set) Flood(scenario.Step) error {
+	live := s.liveIn(s.world.Group())
 	if len(live) == 0 {
-		p.say("--", "flood does nothing: no server runs")
+		s.world.Say("--", "flood does nothing: no server runs")
 		return nil
 	}
 	for _, c := range model.Flood() {
-		if via := live[0].proc; via != nil {
-			via.submit(c.Encode(), func(server.Answer) {})
+		if via := live[0].Agent(); via != nil {
+			s.world.Submit(via, c.Encode(), func(server.Answer) {})
 		}
 	}
 	return nil
@@ -129,4 +122,4 @@ func (c commanded) String() string {
 	return fmt.Sprintf("%v: %s at index %d", c.command, model.OutcomeOf(c.answer.Result).Status, c.answer.Result.Index)
 }
 
-func (c commanded) mix(t *trace) { t.mix(c.answer.Result.Index) }
+func (c commanded) Mix(t Hash) { t.Mix(c.answer.Result.Index) }

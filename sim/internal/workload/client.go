@@ -1,4 +1,4 @@
-package world
+package workload
 
 import (
 	"fmt"
@@ -10,9 +10,12 @@ import (
 	"time"
 
 	"praetor/internal/state"
+	"praetor/kv"
+	"praetor/sim/check"
 	"praetor/sim/fault"
 	"praetor/sim/history"
 	"praetor/sim/kernel"
+	"praetor/sim/scenario"
 )
 
 // client sends requests to the cluster, one after the other, with a short pause
@@ -21,30 +24,30 @@ import (
 // nobody waits for it.
 type client struct {
 	clientSpec
-	world   *world
+	*Set
 	name    string
 	num     int // from 0
 	group   int
 	rand    *rand.Rand // draws its requests
 	faults  clientFaults
-	known   map[string][]known // what it learned of each key or prefix, the newest last
+	known   map[string][]Known // what it learned of each key or prefix, the newest last
 	writes  int                // number of writes so far, which makes values unique
 	again   *history.Ask       // a write with an unknown outcome, which it repeats
 	stopped bool
 }
 
-// known is what a client knows of a key. It needs that for conditional writes
+// Known is what a client knows of a key. It needs that for conditional writes
 // and for watches.
-type known struct {
-	written uint64 // the index at which the key was written; 0: it is absent
-	answer  uint64 // the index of the answer that said so
+type Known struct {
+	Written uint64 // the index at which the key was written; 0: it is absent
+	Answer  uint64 // the index of the answer that said so
 }
 
 // clientSpec configures a client.
 type clientSpec struct {
-	keys  int            // it uses the keys k1, k2 and so on
-	think time.Duration  // the longest time between two requests
-	via   func() []*host // the running servers that it may use
+	keys  int                 // it uses the keys k1, k2 and so on
+	think time.Duration       // the longest time between two requests
+	via   func() []check.Host // the running servers that it may use
 	mix   mix
 	stick bool // it always uses the same server, even while that is down
 	size  int  // the least length of its values, in bytes
@@ -66,36 +69,84 @@ const (
 	clientWait     = 2 * time.Second
 )
 
+// StartClients runs the "clients" step, which starts key-value clients.
+func (s *Set) StartClients(st scenario.Step) error {
+	n, err := strconv.Atoi(st.Args[0])
+	if err != nil || n < 0 || n > 1000 {
+		return fmt.Errorf("%q is not a number up to 1000", st.Args[0])
+	}
+	keys := 4
+	if word, ok := st.Named["keys"]; ok {
+		if keys, err = strconv.Atoi(word); err != nil || keys < 1 {
+			return fmt.Errorf("keys=%s: not a positive number", word)
+		}
+	}
+	think, err := st.Duration("think", 50*time.Millisecond)
+	if err != nil {
+		return err
+	}
+	group := s.world.Group()
+	via := func() []check.Host { return s.liveIn(group) }
+	if s.world.Datacenters() > 0 {
+		via = func() []check.Host { return s.upIn(group) } // client agents, too
+	}
+	if word, ok := st.Named["via"]; ok {
+		hs, err := s.world.Select(word)
+		if err != nil {
+			return err
+		}
+		via = func() []check.Host {
+			return slices.DeleteFunc(slices.Clone(hs), func(h check.Host) bool { return !runsServer(h) })
+		}
+	}
+	spec := clientSpec{keys: keys, think: think, via: via, mix: usual, stick: st.Named["stick"] == "1", datacenter: st.Named["dc"]}
+	if dc := spec.datacenter; dc != "" && (s.world.Datacenters() == 0 || dc != "any" && s.world.DatacenterNamed(dc) == 0) {
+		return fmt.Errorf("dc=%s: there is no such datacenter", dc)
+	}
+	if spec.size, err = st.Number("size"); err != nil || spec.size > kv.MaxValue {
+		return fmt.Errorf("size=%s: not a number up to %d", st.Named["size"], kv.MaxValue)
+	}
+	if word, ok := st.Named["mix"]; ok {
+		if spec.mix, err = parseMix(word); err != nil {
+			return err
+		}
+	}
+	for range n {
+		s.addClient(group, spec)
+	}
+	return nil
+}
+
 // addClient starts a client.
-func (w *world) addClient(group int, s clientSpec) {
-	name := fmt.Sprintf("c%d", len(w.clients)+1)
+func (s *Set) addClient(group int, spec clientSpec) {
+	name := fmt.Sprintf("c%d", len(s.clients)+1)
 	c := &client{
-		clientSpec: s, world: w, name: name, num: len(w.clients), group: group, rand: kernel.Stream(w.seed, "client "+name),
+		clientSpec: spec, Set: s, name: name, num: len(s.clients), group: group, rand: kernel.Stream(s.seed, "client "+name),
 		faults: clientFaults{
-			kernel.Stream(w.seed, "impatience "+name), kernel.Stream(w.seed, "retry "+name),
-			kernel.Stream(w.seed, "old index "+name), kernel.Stream(w.seed, "client crash "+name),
+			kernel.Stream(s.seed, "impatience "+name), kernel.Stream(s.seed, "retry "+name),
+			kernel.Stream(s.seed, "old index "+name), kernel.Stream(s.seed, "client crash "+name),
 		},
 	}
 	c.forget()
-	w.clients = append(w.clients, c)
+	s.clients = append(s.clients, c)
 	c.rest()
 }
 
 // strikes draws whether a fault of the client strikes, and counts the draw.
 func (c *client) strikes(f fault.Kind, r *rand.Rand, share fault.PPM) bool {
 	struck := fault.Chance(r, share)
-	c.world.ledger.Chance(f, share, struck)
+	c.ledger.Chance(f, share, struck)
 	return struck
 }
 
 // forget simulates a crash of the client. Its last request is still under way,
 // but the answer is ignored.
 func (c *client) forget() {
-	c.known, c.again = map[string][]known{}, nil
+	c.known, c.again = map[string][]Known{}, nil
 }
 
 // rest pauses, and then makes the next request.
-func (c *client) rest() { c.world.after(kernel.Uniform(c.rand, 0, c.think), c.next) }
+func (c *client) rest() { c.world.After(kernel.Uniform(c.rand, 0, c.think), c.next) }
 
 // next makes one request.
 func (c *client) next() {
@@ -112,11 +163,11 @@ func (c *client) next() {
 }
 
 // server picks whom to ask, or returns nil if nobody answers there.
-func (c *client) server() *host {
+func (c *client) server() check.Host {
 	pick := c.rand.Uint64()
 	servers := c.via()
 	if c.stick {
-		all := inGroup(slices.Clone(c.world.hosts), c.group)
+		all := c.members(c.group)
 		if len(all) == 0 {
 			return nil
 		}
@@ -141,27 +192,27 @@ type pendingAsk struct {
 }
 
 // request asks, and goes on when the answer comes or the patience is over.
-func (c *client) request(via *host, a history.Ask) {
+func (c *client) request(via check.Host, a history.Ask) {
 	patience := clientPatience + a.Wait
 	t := &pendingAsk{Ask: a, client: c, impatient: c.strikes(fault.GiveUp, c.faults.impatience, shareImpatient)}
 	if t.impatient {
 		patience /= 10
 	}
-	c.world.after(patience, t.giveUp)
-	c.world.ask(c.name, via, a, t.answered)
+	c.world.After(patience, t.giveUp)
+	c.world.Ask(c.name, via, a, t.answered)
 }
 
 // giveUp ends the wait, if there was no answer yet.
 func (t *pendingAsk) giveUp() {
 	if !t.over && t.impatient {
-		t.client.world.ledger.Effect(fault.GiveUp)
+		t.client.ledger.Effect(fault.GiveUp)
 	}
 	t.goOn(history.Unknown)
 }
 
 // answered takes in the answer, which may come late.
 func (t *pendingAsk) answered(op *history.Op) {
-	t.client.world.note(t.client.name, ended{op})
+	t.client.world.Note(t.client.name, ended{op})
 	if !t.over {
 		t.client.learn(op)
 	}
@@ -178,11 +229,11 @@ func (t *pendingAsk) goOn(o history.Outcome) {
 	retry := c.strikes(fault.Retry, c.faults.retry, shareRetried)
 	if o == history.Unknown && t.Kind.Writes() && retry {
 		c.again = &t.Ask
-		c.world.ledger.Effect(fault.Retry)
+		c.ledger.Effect(fault.Retry)
 	}
 	if c.strikes(fault.ClientCrash, c.faults.crash, shareCrashes) {
 		c.forget()
-		c.world.ledger.Effect(fault.ClientCrash)
+		c.ledger.Effect(fault.ClientCrash)
 	}
 	c.rest()
 }
@@ -193,37 +244,37 @@ func (c *client) learn(op *history.Op) {
 	if op.Outcome != history.Acked || !op.Kind.Writes() && op.Mode == state.Stale && !c.stick {
 		return
 	}
-	for key, k := range told(op) {
+	for key, k := range Told(op) {
 		if old := c.known[key]; len(old) == 0 || old[len(old)-1] != k {
 			c.known[key] = append(old, k)
 		}
 	}
 }
 
-// told returns what an answer tells of the keys.
-func told(o *history.Op) iter.Seq2[string, known] {
-	return func(yield func(string, known) bool) {
+// Told returns what an answer tells of the keys.
+func Told(o *history.Op) iter.Seq2[string, Known] {
+	return func(yield func(string, Known) bool) {
 		for _, f := range o.Found {
-			if !yield(f.Key, known{f.Index, f.Index}) {
+			if !yield(f.Key, Known{f.Index, f.Index}) {
 				return
 			}
 		}
 		switch {
 		case o.Kind.Puts():
-			yield(o.Key, known{o.Index, o.Index})
+			yield(o.Key, Known{o.Index, o.Index})
 		case o.Kind.Writes() || o.Kind == history.List || len(o.Found) == 0:
-			yield(o.Key, known{0, o.Index})
+			yield(o.Key, Known{0, o.Index})
 		}
 	}
 }
 
 // knows returns what the client knows of a key: the last that it was told, or,
 // now and then, what it was told before.
-func (c *client) knows(key string) known {
+func (c *client) knows(key string) Known {
 	all, n := c.known[key], c.faults.old.Uint64()
 	old := c.strikes(fault.OldIndex, c.faults.old, shareOld)
 	if len(all) == 0 {
-		return known{}
+		return Known{}
 	}
 	last := all[len(all)-1]
 	if !old {
@@ -231,7 +282,7 @@ func (c *client) knows(key string) known {
 	}
 	k := all[n%uint64(len(all))]
 	if k != last {
-		c.world.ledger.Effect(fault.OldIndex)
+		c.ledger.Effect(fault.OldIndex)
 	}
 	return k
 }
@@ -248,7 +299,7 @@ func (c *client) draw() history.Ask {
 	}
 	a.Kind, a.Mode, a.Datacenter = task.kind, task.mode, c.datacenter
 	if c.datacenter == "any" {
-		a.Datacenter = fmt.Sprintf("dc%d", 1+c.rand.IntN(c.world.datacenters))
+		a.Datacenter = fmt.Sprintf("dc%d", 1+c.rand.IntN(c.world.Datacenters()))
 	}
 	if a.Kind.Puts() {
 		a.Value = c.value()
@@ -260,10 +311,10 @@ func (c *client) draw() history.Ask {
 		a.Key = "p" + a.Key[1:]
 	}
 	if a.Kind.Conditional() {
-		a.Want = c.knows(a.Key).written
+		a.Want = c.knows(a.Key).Written
 	}
 	if task.waits {
-		a.Past, a.Wait = c.knows(a.Key).answer, kernel.Uniform(c.rand, 0, clientWait)
+		a.Past, a.Wait = c.knows(a.Key).Answer, kernel.Uniform(c.rand, 0, clientWait)
 	}
 	return a
 }
@@ -275,26 +326,16 @@ func (c *client) value() string {
 	return v + strings.Repeat(".", max(c.size-len(v), 0))
 }
 
-// liveIn returns the servers of a group that run.
-func (w *world) liveIn(group int) []*host { return inGroup(w.live(), group) }
-
-// upIn returns the hosts of a group whose agents run.
-func (w *world) upIn(group int) []*host { return inGroup(w.up(), group) }
-
-func inGroup(hs []*host, group int) []*host {
-	return slices.DeleteFunc(hs, func(h *host) bool { return h.group != group })
-}
-
 // ended is the end of an operation, for the trace.
 type ended struct{ *history.Op }
 
-// mix adds to the hash of a trace how the operation ended.
-func (o ended) mix(t *trace) {
-	t.mix(uint64(o.ID)<<16 | uint64(o.Kind)<<8 | uint64(o.Outcome))
-	t.mix(o.Index)
+// Mix adds to the hash of a trace how the operation ended.
+func (o ended) Mix(t Hash) {
+	t.Mix(uint64(o.ID)<<16 | uint64(o.Kind)<<8 | uint64(o.Outcome))
+	t.Mix(o.Index)
 	for _, f := range o.Found {
-		t.mix(f.Index)
-		t.mix(uint64(f.ID))
+		t.Mix(f.Index)
+		t.Mix(uint64(f.ID))
 	}
 }
 
@@ -346,6 +387,12 @@ func (m mix) draw(r *rand.Rand) task {
 		}
 	}
 	panic("sim: a mix without weights")
+}
+
+// CheckMix returns an error if s is not a valid "mix" argument of the "clients" step.
+func CheckMix(s string) error {
+	_, err := parseMix(s)
+	return err
 }
 
 // parseMix reads a mix such as put:2,get:1. What it does not name has no weight.

@@ -1,0 +1,129 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"praetor/catalog"
+	"praetor/internal/local"
+	"praetor/sim/kernel"
+	"praetor/sim/scenario"
+)
+
+// operator runs services on the hosts. It registers each one, and later changes
+// its health, or deregisters it and registers it again.
+type operator struct {
+	*Set
+	rand    *rand.Rand
+	flip    time.Duration // the mean time between two changes
+	apps    []Service
+	tags    int // that it has given out
+	stopped bool
+}
+
+// StartServices registers so many instances, of a few services, over the hosts
+// of the group, and lets their health change now and then.
+func (s *Set) StartServices(st scenario.Step) error {
+	n, err := strconv.Atoi(st.Args[0])
+	if err != nil || n < 1 || n > 1000 {
+		return fmt.Errorf("%q is not a number from 1 to 1000", st.Args[0])
+	}
+	names := 3
+	if _, ok := st.Named["names"]; ok {
+		if names, err = st.Number("names"); err != nil || names < 1 {
+			return fmt.Errorf("names=%s: not a positive number", st.Named["names"])
+		}
+	}
+	flip, err := st.Duration("flip", 0)
+	if err != nil {
+		return err
+	}
+	return s.addServices(n, names, flip)
+}
+
+// addServices registers n instances of services s1, s2 and so on, in turn over
+// the hosts of the group.
+func (s *Set) addServices(n, names int, flip time.Duration) error {
+	hs := s.members(s.world.Group())
+	o := &operator{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("services %d", len(s.operators))), flip: flip}
+	for i := range n {
+		h, name := hs[i%len(hs)], fmt.Sprintf("s%d", 1+i%names)
+		a, err := s.world.Install(h, definition(o.rand, name, fmt.Sprintf("%s-%d", name, len(h.Instances())+1)))
+		if err != nil {
+			return err
+		}
+		o.apps = append(o.apps, a)
+	}
+	s.operators = append(s.operators, o)
+	if flip > 0 {
+		o.rest()
+	}
+	return nil
+}
+
+// definition draws how an instance is checked.
+func definition(r *rand.Rand, name, id string) local.Service {
+	c := local.Check{Probe: local.Probe{Kind: local.KindTTL, TTL: time.Duration(5+r.IntN(10)) * time.Second}}
+	if r.IntN(2) == 0 {
+		every := time.Duration(1+r.IntN(10)) * time.Second
+		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: every, Timeout: every}
+	}
+	if r.IntN(3) == 0 {
+		c.Policy.DeregisterAfter = local.MinDeregisterAfter
+	}
+	if c.Probe.Kind == local.KindHTTP && r.IntN(3) == 0 {
+		c.Policy.FailuresBeforeCritical, c.Policy.SuccessBeforePassing = 1+r.IntN(2), 1+r.IntN(2)
+	}
+	return local.Service{Spec: catalog.Service{Service: name, ID: id}, Checks: []local.Check{c}}
+}
+
+func (o *operator) rest() {
+	if !o.stopped {
+		o.world.After(kernel.Uniform(o.rand, 0, 2*o.flip), o.act)
+	}
+}
+
+// retag registers an instance with another tag, and soon with one more: the
+// second time often while its agent still writes the first one.
+func (o *operator) retag(a Service) {
+	next := func() {
+		if a.Registered() && !o.stopped {
+			o.tags++
+			a.Retag(fmt.Sprintf("v%d", o.tags))
+		}
+	}
+	next()
+	o.world.After(kernel.Uniform(o.rand, 0, 50*time.Millisecond), next)
+}
+
+// act changes one instance: usually its health, and sometimes whether it is
+// registered.
+func (o *operator) act() {
+	a := o.apps[o.rand.IntN(len(o.apps))]
+	what := o.rand.IntN(8)
+	switch {
+	case o.stopped:
+		return
+	case !a.Registered() && a.Host().Agent() != nil:
+		a.Register()
+	case what == 0 && a.Registered():
+		a.Deregister()
+	case what == 1 && a.Registered():
+		o.retag(a)
+	case what < 3:
+		a.SetStatus(catalog.Critical)
+	case what == 3:
+		a.SetStatus(catalog.Warning)
+	case what == 4:
+		a.SetStatus(Silent)
+	default:
+		a.SetStatus(catalog.Passing)
+	}
+	o.rest()
+}
+
+// Silent is what turns an instance into one that does not report to its check;
+// how it is stays as it was.
+const Silent = "silent"
