@@ -33,16 +33,16 @@ func (a *Agent) buildAccess() error {
 		KeyList: c.KeyList, CopyTokens: c.CopyTokens, Tokens: a.tokens, Dir: a.data.file(), Now: time.Now, Log: a.log,
 		Network: a.opts.Network, Rand: a.opts.Rand, Deny: a.serversDeny,
 	}
-	if a.driver == nil {
+	if a.server == nil {
 		if a.aclTag() == "deny" {
-			a.remote.RequireACLs()
+			a.client.remote.RequireACLs()
 		}
-		g.Ask = a.remote.RoundTrip
+		g.Ask = a.client.remote.RoundTrip
 		a.access = access.New(g)
 		return nil
 	}
-	g.Store, g.Leading = a.driver, func() bool { return a.driver.server.Status().Leading }
-	g.Ask = func(r *http.Request) (*http.Response, error) { return a.others.Do(c.Primary, r) }
+	g.Store, g.Leading = a.server.driver, func() bool { return a.server.driver.server.Status().Leading }
+	g.Ask = func(r *http.Request) (*http.Response, error) { return a.server.others.Do(c.Primary, r) }
 	if c.Secure {
 		g.KeepFirst = a.keepFirstToken
 	}
@@ -105,7 +105,7 @@ func (a *Agent) keepFirstToken(secret string) error {
 // agentToken returns the token with which this agent keeps its node in the
 // catalog. A server has the whole catalog in its hands, so it needs none.
 func (a *Agent) agentToken() access.Credential {
-	if a.driver != nil && a.access != nil {
+	if a.server != nil && a.access != nil {
 		return access.Credential{Secret: a.access.Own}
 	}
 	return a.tokens.For(access.Agent)

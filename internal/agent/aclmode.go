@@ -72,9 +72,9 @@ var (
 // access control gets them by restoring the backup of another.
 func (a *Agent) unguarded() error {
 	switch {
-	case a.driver == nil || a.cfg.ACL.Enabled:
+	case a.server == nil || a.cfg.ACL.Enabled:
 		return nil
-	case !a.cfg.ACL.Off && (a.aclMode.guarded.Load() || a.peersMayCheck() && a.driver.View().ACL.Used()):
+	case !a.cfg.ACL.Off && (a.aclMode.guarded.Load() || a.peersMayCheck() && a.server.driver.View().ACL.Used()):
 		return errACLsUnset
 	case a.serversDeny():
 		return errWeakerServer
@@ -116,7 +116,7 @@ func (a *Agent) writeGuarded(guarded bool) error {
 
 // watchACLs records that the cluster checks tokens, and logs while this server serves
 // nothing for that reason. It ends with ctx.
-func (a *Agent) watchACLs(ctx context.Context) {
+func (a *serverAgent) watchACLs(ctx context.Context) {
 	var logged time.Time
 	for recorded := a.cfg.ACL.Off; ; {
 		checked := a.cfg.ACL.Enabled || a.peersMayCheck()

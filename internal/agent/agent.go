@@ -59,31 +59,29 @@ func (opts *Options) fill() {
 
 // Agent is one running agent. Start starts it, and Stop stops it.
 type Agent struct {
-	cfg        *config.Config // as of the start; see current
-	opts       Options
-	log        *slog.Logger
-	logStream  *telemetry.LogStream // lets clients listen to log
-	id         string
-	data       *dataDir      // nil if nothing is kept on disk
-	wal        *wal.WAL      // nil on a client, and if nothing is kept on disk
-	guard      *gossip.Guard // encrypts gossip
-	trust      *trust.Policy // encrypts everything else
-	lan        *gossip.Pool
-	wan        *gossip.Pool // nil on a client, or if it is switched off
-	federation *federation  // nil if wan is
-	others     *datacenters // nil on a client
-	driver     *driver      // nil on a client
-	services   *services.Registry
-	http       []*http.Server
-	dns        []*dns.Server
+	// Exactly one of these is set. It holds the parts that only that role has.
+	server *serverAgent
+	client *clientAgent
+
+	cfg       *config.Config // as of the start; see current
+	opts      Options
+	log       *slog.Logger
+	logStream *telemetry.LogStream // lets clients listen to log
+	id        string
+	data      *dataDir      // nil if nothing is kept on disk
+	guard     *gossip.Guard // encrypts gossip
+	trust     *trust.Policy // encrypts everything else
+	lan       *gossip.Pool
+	services  *services.Registry
+	http      []*http.Server
+	dns       []*dns.Server
 
 	events  *telemetry.EventLog
 	cluster transport.Cluster
-	lookups *lookup.Source     // in all datacenters
-	api     http.Handler       // for users
-	routes  *api.API           // behind api
-	fatal   chan error         // receives the error that ends the agent
-	remote  *transport.Servers // nil on a server
+	lookups *lookup.Source // in all datacenters
+	api     http.Handler   // for users
+	routes  *api.API       // behind api
+	fatal   chan error     // receives the error that ends the agent
 
 	tokens  *access.Tokens
 	access  *access.Guard // nil if the agent never checks tokens
@@ -100,6 +98,24 @@ type Agent struct {
 	tasks  sync.WaitGroup
 }
 
+// role is the part of an agent that differs between servers and clients.
+type role interface {
+	// buildRole creates the LAN gossip pool and the path to the replicated state.
+	buildRole(ctx context.Context, c loop.Clock, ls *listeners) error
+	// serveRole starts the role's goroutines, which run until ctx is canceled.
+	serveRole(ctx context.Context, ls *listeners)
+}
+
+func (a *Agent) role() role {
+	if a.server != nil {
+		return a.server
+	}
+	return a.client
+}
+
+// inWAN reports whether the agent is a server with a WAN gossip pool.
+func (a *Agent) inWAN() bool { return a.server != nil && a.server.wan != nil }
+
 // Start starts an agent, which runs until Stop. If it fails, it undoes
 // everything, and the error says what is wrong and what to do.
 func Start(opts Options) (_ *Agent, err error) {
@@ -111,6 +127,11 @@ func Start(opts Options) (_ *Agent, err error) {
 		events:  telemetry.NewEventLog(),
 		leaving: make(chan struct{}),
 		fatal:   make(chan error, 1),
+	}
+	if a.cfg.Server.Enabled {
+		a.server = &serverAgent{Agent: a}
+	} else {
+		a.client = &clientAgent{Agent: a}
 	}
 	a.log = slog.New(a.logStream.Wrap(opts.Log.Handler()))
 	defer func() {
@@ -147,22 +168,15 @@ func Start(opts Options) (_ *Agent, err error) {
 // runs yet.
 func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	c := loop.NewClock()
-	build := a.buildClient
-	if a.cfg.Server.Enabled {
-		build = a.buildServer
-	}
-	if err := build(ctx, c, ls); err != nil {
-		return err
-	}
-	if err := a.buildWAN(c, ls.wan); err != nil {
+	if err := a.role().buildRole(ctx, c, ls); err != nil {
 		return err
 	}
 	a.notePeers(nil) // the only server of a cluster has no peers to wait for
 	if err := a.buildAccess(); err != nil {
 		return err
 	}
-	if a.driver != nil {
-		a.cluster = gatedCluster{a.cluster, unguardedStore{a.driver, a.unguarded}} // outermost, because the ACL checks read the state too
+	if a.server != nil {
+		a.cluster = gatedCluster{a.cluster, unguardedStore{a.server.driver, a.unguarded}} // outermost, because the ACL checks read the state too
 	}
 	a.lookups = lookup.New(a.lookupConfig(), a.cluster, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }))
 	if err := a.newDNS(len(ls.dns)); err != nil {
@@ -200,16 +214,8 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 			a.fail(err)
 		}
 	})
-	if a.wan != nil {
-		a.serveWAN(ctx)
-		a.goRun(func() { a.followDistances(ctx) })
-	}
 	a.buildAPI(ctx)
-	if a.driver != nil {
-		a.serveServers(ctx, ls.server)
-	} else {
-		a.goRun(func() { a.remote.Run(ctx, a.id) })
-	}
+	a.role().serveRole(ctx, ls)
 	a.serveHTTP(ctx, ls, a.api)
 	a.serveDNS(ls)
 }
@@ -248,11 +254,11 @@ func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 	if !a.cfg.Statsd.NoHost {
 		c.MetricsHost, _ = os.Hostname()
 	}
-	if a.driver != nil {
-		c.Store, c.Datacenters, c.Elsewhere = unguardedStore{a.driver, a.unguarded}, a.others, a.elsewhere
-		c.AskDatacenter = a.others.Do
+	if a.server != nil {
+		c.Store, c.Datacenters, c.Elsewhere = unguardedStore{a.server.driver, a.unguarded}, a.server.others, a.server.elsewhere
+		c.AskDatacenter = a.server.others.Do
 	} else {
-		c.Forward = a.remote.Proxy()
+		c.Forward = a.client.remote.Proxy()
 	}
 	return api.New(c)
 }
@@ -275,10 +281,10 @@ func (a *Agent) Leaving() <-chan struct{} { return a.leaving }
 // other servers need it, Withdraw changes nothing and returns an error that
 // says why. It takes at most as long as patience. A client may always leave.
 func (a *Agent) Withdraw(ctx context.Context, patience time.Duration) error {
-	if a.driver == nil {
+	if a.server == nil {
 		return nil
 	}
-	return a.driver.withdraw(ctx, patience)
+	return a.server.driver.withdraw(ctx, patience)
 }
 
 // Leave tells the other members that this agent leaves. Call Withdraw before it
@@ -286,10 +292,10 @@ func (a *Agent) Withdraw(ctx context.Context, patience time.Duration) error {
 // node from the catalog, and the agent must not register it again.
 func (a *Agent) Leave(ctx context.Context) error {
 	a.services.Quiet(ctx)
-	if a.wan != nil {
+	if a.inWAN() {
 		var told sync.WaitGroup
 		told.Go(func() {
-			if err := a.wan.Leave(ctx); err != nil {
+			if err := a.server.wan.Leave(ctx); err != nil {
 				a.log.Warn("agent: the other datacenters will take it for failed", "pool", "wan", "error", err)
 			}
 		})
@@ -317,8 +323,8 @@ func (a *Agent) stop(timeout time.Duration) {
 	for _, s := range a.http {
 		go s.Shutdown(ctx)
 	}
-	if a.driver != nil {
-		a.driver.resign(ctx)
+	if a.server != nil {
+		a.server.driver.resign(ctx)
 	}
 	a.cancel(loop.ErrStopped)
 	for _, s := range a.http {
@@ -335,8 +341,8 @@ func (a *Agent) stop(timeout time.Duration) {
 }
 
 func (a *Agent) closeFiles() {
-	if a.wal != nil {
-		if err := a.wal.Close(); err != nil && !errors.Is(err, wal.ErrClosed) {
+	if a.server != nil && a.server.wal != nil {
+		if err := a.server.wal.Close(); err != nil && !errors.Is(err, wal.ErrClosed) {
 			a.log.Warn("log: close", "error", err)
 		}
 	}

@@ -28,16 +28,12 @@ var _ api.Agent = agentAPI{}
 
 // Members implements api.Pool.
 func (h agentAPI) Members(wan bool) []api.Member {
-	p := h.lan
-	if wan {
-		p = h.wan
-	}
-	if p == nil { // Consul also answers so without a WAN pool
-		return []api.Member{}
-	}
-	ms := p.Members()
-	if wan {
-		ms = h.others.withAbsent(ms)
+	var ms []swim.Member
+	switch {
+	case !wan:
+		ms = h.lan.Members()
+	case h.inWAN(): // otherwise the list is empty, as in Consul
+		ms = h.server.others.withAbsent(h.server.wan.Members())
 	}
 	out := make([]api.Member, len(ms))
 	for i, m := range ms {
@@ -80,7 +76,7 @@ var errNoWAN = errors.New("WAN Federation is disabled: ports.serf_wan is -1 on t
 // checkWAN returns an error if this agent is not in the WAN pool.
 func (h agentAPI) checkWAN() error {
 	switch {
-	case h.wan != nil:
+	case h.inWAN():
 		return nil
 	case h.cfg.Server.Enabled:
 		return errNoWAN
@@ -96,7 +92,7 @@ func (h agentAPI) Join(ctx context.Context, addr string, wan bool) error {
 	if err := h.checkWAN(); err != nil {
 		return err
 	}
-	return h.federation.join(context.WithoutCancel(ctx), addr)
+	return h.server.federation.join(context.WithoutCancel(ctx), addr)
 }
 
 // LeaveWAN implements api.WANPool.
@@ -104,7 +100,7 @@ func (h agentAPI) LeaveWAN(ctx context.Context) error {
 	if err := h.checkWAN(); err != nil {
 		return err
 	}
-	return h.federation.leave(context.WithoutCancel(ctx))
+	return h.server.federation.leave(context.WithoutCancel(ctx))
 }
 
 // Leave implements api.Pool. It goes on even if the client does not wait for
@@ -142,7 +138,7 @@ func (h agentAPI) forgetNode(ctx context.Context, name string) error {
 	}
 	lost := slices.ContainsFunc(v.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth && c.Status == catalog.Critical })
 	if v.Node == nil || !lost {
-		if h.wan == nil && strings.Contains(name, ".") {
+		if !h.inWAN() && strings.Contains(name, ".") {
 			return api.Missingf("no member of the name %q is known here; for a server of another datacenter ask a server, with -http-addr", name)
 		}
 		return api.Missingf("no member of the name %q is known", name)

@@ -10,7 +10,7 @@ import (
 // initAutopilot stores the autopilot block when this server leads a cluster that has
 // no autopilot configuration, and returns once the cluster has one. Check-and-set
 // with index 0 keeps it from overwriting what an operator sets at the same time.
-func (a *Agent) initAutopilot(ctx context.Context) {
+func (a *serverAgent) initAutopilot(ctx context.Context) {
 	initial := a.cfg.Autopilot.Stored()
 	for {
 		if stored := a.driver.View().Autopilot; stored.ModifyIndex > 0 {

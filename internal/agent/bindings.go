@@ -26,7 +26,7 @@ import (
 // binder stores a server's bindings of datacenter names to clusters, and exchanges
 // them with all other servers in rounds. Package wan has the rules.
 type binder struct {
-	*Agent
+	*serverAgent
 	changed    chan struct{} // receives a value when a round is due
 	answered   atomic.Bool   // all WAN join targets have answered
 	ready      atomic.Bool   // the bindings come from the file, or from a first round
@@ -61,8 +61,8 @@ const (
 	joinTimeout = 30 * time.Second
 )
 
-func (a *Agent) newBinder(out bool) (*binder, error) {
-	b := &binder{Agent: a, changed: make(chan struct{}, 1), remembered: gossip.Knows(a.data.file(fileWAN))}
+func (a *serverAgent) newBinder(out bool) (*binder, error) {
+	b := &binder{serverAgent: a, changed: make(chan struct{}, 1), remembered: gossip.Knows(a.data.file(fileWAN))}
 	if a.data != nil {
 		var f bindingsFile
 		text, err := os.ReadFile(a.data.file(fileBindings))

@@ -115,7 +115,7 @@ func TestACopyNeverGetsADatacentersRequests(t *testing.T) {
 	outages := map[string]func(s *sites){
 		"down":   func(s *sites) { s.kill(2) },
 		"reaped": func(s *sites) { s.kill(2); time.Sleep(8 * time.Minute) },
-		"left":   func(s *sites) { s.must(s.agents[2].wan.Leave(context.Background())); s.kill(2) },
+		"left":   func(s *sites) { s.must(s.agents[2].server.wan.Leave(context.Background())); s.kill(2) },
 	}
 	copies := map[string]struct {
 		n    int
@@ -221,7 +221,7 @@ func TestAcceptAsksWhichOfSeveralClusters(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		s.says(1, "PUT", acceptDC2, "Select one with -cluster")
 		s.says(3, "PUT", acceptDC2, "cannot accept itself")
-		s.says(1, "PUT", acceptDC2+"?cluster="+hex(s.agents[4].others.Self().Cluster), `200 `)
+		s.says(1, "PUT", acceptDC2+"?cluster="+hex(s.agents[4].server.others.Self().Cluster), `200 `)
 		s.says(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
 		s.says(4, "GET", "/v1/kv/new", "200 ")
 	})

@@ -31,7 +31,7 @@ const recoverPage = "docs/manual/recover.md, and 'praetor operator raft recover 
 // reportWaiting logs what this server waits for while it is in no cluster, or
 // in one without a leader. It ends with ctx. Without it, a server that is alone
 // would be silent, and nobody would learn what was forgotten or lost.
-func (a *Agent) reportWaiting(ctx context.Context) {
+func (a *serverAgent) reportWaiting(ctx context.Context) {
 	began, leaderless := time.Now(), false
 	for wait := waitingFirst; ; wait = waitingEvery {
 		select {

@@ -33,8 +33,8 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 	gauge("consul.members.servers", servers)
 	gauge("consul.members.clients", clients)
 
-	if h.driver.caughtUp() { // zeros would look like lost data
-		v := h.driver.server.View()
+	if h.server.driver.caughtUp() { // zeros would look like lost data
+		v := h.server.driver.server.View()
 		u := v.Catalog.Usage()
 		gauge("consul.state.nodes", u.Nodes)
 		gauge("consul.state.services", u.Services)
@@ -42,12 +42,12 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 		gauge("consul.state.kv_entries", v.KV.Len())
 	}
 
-	if !h.driver.server.Status().Leading {
+	if !h.server.driver.server.Status().Leading {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
 	defer cancel()
-	health, err := h.driver.ServerHealth(ctx)
+	health, err := h.server.driver.ServerHealth(ctx)
 	if err != nil {
 		return // it leads no more
 	}
@@ -60,8 +60,8 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 // sends none.
 func (h agentAPI) forwardMetrics(m *api.Metrics) {
 	var sent, failed uint64
-	if h.remote != nil {
-		sent, failed = h.remote.Requests()
+	if h.client != nil {
+		sent, failed = h.client.remote.Requests()
 	}
 	m.Counters = append(m.Counters, api.Count("consul.client.rpc", sent, nil), api.Count("consul.client.rpc.failed", failed, nil))
 }

@@ -74,7 +74,7 @@ func writeMark(d wal.Disk, m server.Mark) error {
 }
 
 // storeMarks stores the server's mark whenever it has advanced, and once more when ctx ends.
-func (a *Agent) storeMarks(ctx context.Context) {
+func (a *serverAgent) storeMarks(ctx context.Context) {
 	var stored raft.Position
 	ticker := time.NewTicker(markInterval)
 	defer ticker.Stop()

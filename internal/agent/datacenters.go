@@ -27,7 +27,7 @@ type datacenters struct {
 	network network.Network
 }
 
-func (a *Agent) newDatacenters(ctx context.Context) *datacenters {
+func (a *serverAgent) newDatacenters(ctx context.Context) *datacenters {
 	d := transport.NewDatacenters(ctx, a.dialer(a.trust.GreetWAN), a.cfg.Node.Datacenter, a.id, a.cfg.Raft.LeaderWait, a.log)
 	d.Self = func() roster.Identity { return a.driver.server.Status().Identity }
 	return &datacenters{Datacenters: d, network: a.opts.Network, self: a.cfg.Node.Name + "." + a.cfg.Node.Datacenter}

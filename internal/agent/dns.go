@@ -81,7 +81,7 @@ func (a *Agent) lookupConfig() lookup.Config {
 }
 
 // elsewhere returns how a prepared query on this server reaches other datacenters.
-func (a *Agent) elsewhere(ctx context.Context) catalog.Elsewhere {
+func (a *serverAgent) elsewhere(ctx context.Context) catalog.Elsewhere {
 	names, incomplete := a.others.nearest()
 	e := a.lookups.Elsewhere(ctx, names)
 	e.Incomplete = incomplete
@@ -92,7 +92,7 @@ func (a *Agent) elsewhere(ctx context.Context) catalog.Elsewhere {
 // queries that fail over. Distances change while nobody joins or leaves.
 const distanceEvery = time.Minute
 
-func (a *Agent) followDistances(ctx context.Context) {
+func (a *serverAgent) followDistances(ctx context.Context) {
 	for ctx.Err() == nil {
 		a.others.Names()
 		select {

@@ -33,7 +33,7 @@
 //
 // # Where to look
 //
-//   - Start and stop: agent.go. What a server has beside a client: server.go.
+//   - Start and stop: agent.go. The two roles: server.go and client.go.
 //   - The way of a write: store.go, driver.go, disk.go.
 //   - The way of a read: (*driver).Barrier in store.go. It usually asks nobody, because
 //     the core publishes each new state atomically and a leader has a lease.

@@ -136,7 +136,7 @@ const memTxn = `[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
 // roles returns the leader and a follower.
 func (c *memCluster) roles() (leader, follower int) {
 	for n := 1; n <= 3; n++ {
-		if c.agents[n].driver.server.Status().Leading {
+		if c.agents[n].server.driver.server.Status().Leading {
 			return n, n%3 + 1
 		}
 	}
@@ -261,7 +261,7 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 		inMemCluster(t, name, func(c *memCluster) {
 			leader, follower := c.roles()
 			c.startVia(memClient, leader)
-			index := c.agents[leader].driver.View().Index
+			index := c.agents[leader].server.driver.View().Index
 			time.AfterFunc(5*time.Second, func() {
 				fault(c, leader)
 				time.Sleep(time.Second)

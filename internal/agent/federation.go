@@ -31,7 +31,7 @@ import (
 // down. Until somebody joins again, the servers have a pool of their own instead. Its
 // messages have another label, so the rest of the world cannot get them back.
 type federation struct {
-	*Agent
+	*serverAgent
 	changed chan struct{} // receives a value when the members of either pool have changed
 
 	mu   slowlock.Mutex // held while this server leaves or comes back
@@ -53,7 +53,7 @@ const (
 func isOut(turn uint64) bool { return turn%2 == 1 }
 
 // readTurn returns the number that was kept by keep, or 0.
-func (a *Agent) readTurn() (turn uint64) {
+func (a *serverAgent) readTurn() (turn uint64) {
 	if b, err := os.ReadFile(a.data.file(fileTurn)); err == nil {
 		if err = json.Unmarshal(b, &turn); err != nil {
 			a.log.Warn("agent: cannot read whether the datacenter has left the WAN pool; it is taken to be there", "file", a.data.file(fileTurn), "error", err)
@@ -74,7 +74,7 @@ func (f *federation) keep(ctx context.Context, turn uint64) {
 }
 
 // refreshTags gossips this server's tags again after a reload.
-func (a *Agent) refreshTags(ctx context.Context) {
+func (a *serverAgent) refreshTags(ctx context.Context) {
 	var turn uint64
 	if f := a.federation; f != nil {
 		f.mu.Lock()
@@ -89,7 +89,7 @@ func (a *Agent) refreshTags(ctx context.Context) {
 }
 
 // neighborTags returns the tags that the other servers of the datacenter need.
-func (a *Agent) neighborTags(turn uint64) map[string]string {
+func (a *serverAgent) neighborTags(turn uint64) map[string]string {
 	tags := a.withTLSTag(map[string]string{tagACL: a.aclTag()})
 	if demands := a.trust.Demands(); demands != "" {
 		tags[trust.TagDemands] = demands
@@ -105,7 +105,7 @@ func (a *Agent) neighborTags(turn uint64) map[string]string {
 }
 
 // wanTags returns the tags that the servers of all datacenters need.
-func (a *Agent) wanTags() map[string]string {
+func (a *serverAgent) wanTags() map[string]string {
 	tags := roster.ServerTags(a.cfg.Node.Datacenter, a.opts.Version, a.cfg.Ports.Server)
 	a.driver.server.Status().Identity.SetTags(tags)
 	return a.withTLSTag(tags)
@@ -230,12 +230,12 @@ func (f *federation) joinNeighbors(ctx context.Context) {
 }
 
 // missingNeighbors returns the servers of this cluster that are not in the WAN pool.
-func (a *Agent) missingNeighbors() map[string]netip.AddrPort {
+func (a *serverAgent) missingNeighbors() map[string]netip.AddrPort {
 	return wan.Missing(a.cfg.Node.Datacenter, a.neighbors(), a.wan.Members(), uint16(a.cfg.Ports.SerfWAN))
 }
 
 // neighbors returns the other servers of this cluster in the LAN pool.
-func (a *Agent) neighbors() []swim.Member {
+func (a *serverAgent) neighbors() []swim.Member {
 	own := a.others.Self().Cluster
 	return slices.DeleteFunc(slices.Clone(a.lan.Members()), func(m swim.Member) bool {
 		s := roster.AgentOf(m)

@@ -49,7 +49,7 @@ func (w *world) sees(a agentAPI, want string) {
 	}()
 	eventually(w.t, fmt.Sprintf("%s sees %s", a.cfg.Node.Name, want), func() bool {
 		got = nil
-		for _, m := range a.wan.Members() {
+		for _, m := range a.server.wan.Members() {
 			if m.State == swim.Alive {
 				got = append(got, m.Name)
 			}
@@ -104,7 +104,7 @@ func TestTwoClustersOfOneNameAreNotJoined(t *testing.T) {
 	defer func() { s1.Stop(); s9.Stop() }()
 	for _, a := range []agentAPI{s1, s9} {
 		eventually(t, "the tags tell the cluster", func() bool {
-			m := a.wan.Members()[0]
+			m := a.server.wan.Members()[0]
 			return m.Tags["cluster"] != "0"
 		})
 	}

@@ -10,9 +10,7 @@ import (
 
 	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/loop"
-	"praetor/internal/agent/transport"
 	"praetor/internal/driver/join"
-	"praetor/internal/roster"
 	"praetor/swim"
 )
 
@@ -36,41 +34,9 @@ func (a *Agent) newLAN(c loop.Clock, core *swim.Pool, port *gossip.Port) *gossip
 	return gossip.NewPool(c, core, port, a.joining(fileLAN, a.cfg.Ports.SerfLAN, a.cfg.Join.LAN), events, a.log)
 }
 
-// buildClient builds an agent that is not a server. It learns from gossip to
-// which servers it can forward requests.
-func (a *Agent) buildClient(ctx context.Context, c loop.Clock, ls *listeners) error {
-	a.remote = transport.NewServers(ctx, a.dialer(a.trust.GreetLAN), a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
-	a.cluster = a.remote
-	if err := a.remote.Remember(a.data.file(transport.FileCluster)); err != nil {
-		return err
-	}
-	g := a.gossipConfig()
-	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.id, a.opts.Rand.NewRand()
-	home, _ := a.remote.Servers()
-	g.Tags = a.clientTags(home)
-	a.remote.Recovered = func(home roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(home)) } // fails if the agent stops
-	core, err := swim.New(c.Now(), g)
-	if err != nil {
-		return err
-	}
-	a.lan = a.newLAN(c, core, ls.gossip)
-	a.remote.SetMembers(a.lan.Members())
-	return nil
-}
-
-// clientTags returns the gossip tags of a client agent. After a recovery they include
-// its epoch, which keeps servers that return with the older history from serving.
-func (a *Agent) clientTags(home roster.Identity) map[string]string {
-	tags := a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
-	if home.Epoch != 0 {
-		home.SetTags(tags)
-	}
-	return tags
-}
-
 // buildWAN makes the agent a member of the pool of all datacenters, if it has a
 // port for that.
-func (a *Agent) buildWAN(c loop.Clock, port *gossip.Port) error {
+func (a *serverAgent) buildWAN(c loop.Clock, port *gossip.Port) error {
 	if port == nil {
 		return nil
 	}
@@ -85,7 +51,7 @@ func (a *Agent) buildWAN(c loop.Clock, port *gossip.Port) error {
 	j := a.joining(fileWAN, a.cfg.Ports.SerfWAN, a.cfg.Join.WAN)
 	j.Every = a.cfg.Join.IntervalWAN
 	j.Attempts = 0 // a datacenter works without the others
-	f := &federation{Agent: a, changed: make(chan struct{}, 1), turn: turn}
+	f := &federation{serverAgent: a, changed: make(chan struct{}, 1), turn: turn}
 	f.out.Store(isOut(turn))
 	if a.others.binder, err = a.newBinder(isOut(turn)); err != nil {
 		return err
@@ -109,7 +75,7 @@ const (
 
 // newWANCore returns this server's membership in the pool of all datacenters. If out is
 // true, that pool is for the servers of this datacenter alone.
-func (a *Agent) newWANCore(now time.Duration, out bool, guard *gossip.Guard) (*swim.Pool, error) {
+func (a *serverAgent) newWANCore(now time.Duration, out bool, guard *gossip.Guard) (*swim.Pool, error) {
 	g := swim.DefaultWAN()
 	a.cfg.GossipWAN.Apply(&g)
 	g.Name, g.ID, g.Rand = a.cfg.Node.Name+"."+a.cfg.Node.Datacenter, a.id, a.opts.Rand.NewRand()
@@ -135,7 +101,7 @@ func (a *Agent) newWANCore(now time.Duration, out bool, guard *gossip.Guard) (*s
 
 // serveWAN runs the agent's membership in the pool of all datacenters until ctx
 // ends.
-func (a *Agent) serveWAN(ctx context.Context) {
+func (a *serverAgent) serveWAN(ctx context.Context) {
 	a.goRun(func() { a.wan.Loop.Run(ctx) })
 	a.goRun(func() { a.wan.Run(ctx) })
 	a.goRun(func() { a.federation.run(ctx) })
@@ -189,7 +155,7 @@ func (a *Agent) Encrypted() bool { return a.guard.Encrypts() }
 // nameOf returns the name of the member with this ID, or the ID if it is
 // unknown. The core calls it on the driver's loop, and also before there is a
 // driver.
-func (a *Agent) nameOf(id string) string {
+func (a *serverAgent) nameOf(id string) string {
 	if id == a.id {
 		return a.cfg.Node.Name
 	}
@@ -204,11 +170,11 @@ func (a *Agent) nameOf(id string) string {
 // membersChanged is called on the pool's loop when the members have changed.
 func (a *Agent) membersChanged(ms []swim.Member) {
 	a.notePeers(ms)
-	if a.remote != nil {
-		a.remote.SetMembers(ms)
+	if a.client != nil {
+		a.client.remote.SetMembers(ms)
 	}
-	if a.federation != nil {
-		a.federation.look()
+	if a.inWAN() {
+		a.server.federation.look()
 	}
 	if a.services != nil {
 		a.services.SetClusterSize(len(a.lan.Members()))
@@ -232,8 +198,8 @@ func (a *Agent) hasTargets() bool {
 // releaseBootstrap allows a server to make a new cluster, if it is configured
 // to.
 func (a *Agent) releaseBootstrap() {
-	if a.driver != nil {
-		a.driver.Post(context.Background(), a.driver.server.ReleaseBootstrap)
+	if a.server != nil {
+		a.server.driver.Post(context.Background(), a.server.driver.server.ReleaseBootstrap)
 	}
 }
 
@@ -242,11 +208,11 @@ func (a *Agent) releaseBootstrap() {
 func (a *Agent) forceLeave(ctx context.Context, name string, prune bool) error {
 	err := a.lan.ForceLeave(ctx, name, prune)
 	switch {
-	case a.wan == nil:
+	case !a.inWAN():
 	case err == nil:
-		_ = a.wan.ForceLeave(ctx, name+"."+a.cfg.Node.Datacenter, prune) // ignore the error: most members are not in this pool
+		_ = a.server.wan.ForceLeave(ctx, name+"."+a.cfg.Node.Datacenter, prune) // ignore the error: most members are not in this pool
 	case errors.Is(err, swim.ErrNoMember):
-		if err = a.wan.ForceLeave(ctx, name, prune); a.others.binder.forget(name) {
+		if err = a.server.wan.ForceLeave(ctx, name, prune); a.server.others.binder.forget(name) {
 			return nil
 		}
 	}

@@ -48,8 +48,8 @@ func (h agentAPI) keyPools(localOnly bool) []keyPool {
 		return k
 	}
 	pools := []keyPool{of(h.lan, false)}
-	if h.wan != nil && !localOnly {
-		pools = append(pools, of(h.wan, true))
+	if h.inWAN() && !localOnly {
+		pools = append(pools, of(h.server.wan, true))
 	}
 	return pools
 }

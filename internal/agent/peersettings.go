@@ -84,10 +84,10 @@ func (a *Agent) notePeers(members []swim.Member) {
 }
 
 func (a *Agent) isOnlyServer() bool {
-	if a.driver == nil {
+	if a.server == nil {
 		return false
 	}
-	c := a.driver.server.Status().Config
+	c := a.server.driver.server.Status().Config
 	return len(c.Voters)+len(c.Learners) == 1 && c.IsVoter(raft.NodeID(a.id))
 }
 

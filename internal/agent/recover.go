@@ -113,7 +113,7 @@ func (r *Recovery) Close() {
 const filePeers = "peers.json"
 
 // readPeersFile returns the recovery that the operator has asked for, or nil.
-func (a *Agent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
+func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 	path := a.data.file("raft", filePeers)
 	b, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -140,7 +140,7 @@ func (a *Agent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 }
 
 // retirePeersFile renames the operator's file, so that the next start ignores it.
-func (a *Agent) retirePeersFile(outcome server.RecoveryOutcome) {
+func (a *serverAgent) retirePeersFile(outcome server.RecoveryOutcome) {
 	path, suffix := a.data.file("raft", filePeers), ".applied"
 	if outcome == server.RecoveryIgnored {
 		suffix = ".ignored"
@@ -159,7 +159,7 @@ const fileDiverged = "diverged.txt"
 
 // noteDivergence keeps a server that stops with raft.ErrDiverged from starting again,
 // and adds to the error what the operator must do. It is called on the driver's loop.
-func (a *Agent) noteDivergence(err error) error {
+func (a *serverAgent) noteDivergence(err error) error {
 	if !errors.Is(err, raft.ErrDiverged) || a.data == nil {
 		return err
 	}
@@ -172,7 +172,7 @@ func (a *Agent) noteDivergence(err error) error {
 
 // checkDivergence returns the error with which the server has stopped before, unless
 // the operator has chosen to recover it.
-func (a *Agent) checkDivergence(recovering bool) error {
+func (a *serverAgent) checkDivergence(recovering bool) error {
 	path := a.data.file("raft", fileDiverged)
 	reason, err := os.ReadFile(path)
 	switch {

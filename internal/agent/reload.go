@@ -103,10 +103,10 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 // part's error does not keep the others from getting theirs.
 func (a *Agent) apply(ctx context.Context, next *config.Config) (unusable []error, err error) {
 	errs := []error{a.tokens.Configure(next.ACL.Tokens)}
-	if a.driver != nil {
-		a.refreshTags(ctx)
-		errs = append(errs, a.driver.Call(ctx, func(time.Duration) {
-			if err := a.driver.server.Tune(tuning(next.Raft)); err != nil {
+	if a.server != nil {
+		a.server.refreshTags(ctx)
+		errs = append(errs, a.server.driver.Call(ctx, func(time.Duration) {
+			if err := a.server.driver.server.Tune(tuning(next.Raft)); err != nil {
 				a.log.Error("agent: the Raft settings stay as they were", "error", err)
 			}
 		}))

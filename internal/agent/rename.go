@@ -12,7 +12,7 @@ import (
 // adoptExternalNodes gives external nodes this datacenter's name if they have another
 // one, as after a rename. Agents update their own nodes, but nobody else would update
 // these. A rename needs a restart, so it returns after one successful pass.
-func (a *Agent) adoptExternalNodes(ctx context.Context) {
+func (a *serverAgent) adoptExternalNodes(ctx context.Context) {
 	for {
 		select {
 		case <-time.After(time.Second):
@@ -27,7 +27,7 @@ func (a *Agent) adoptExternalNodes(ctx context.Context) {
 
 // relabelNodes is one pass of adoptExternalNodes, and reports whether it succeeded.
 // Check-and-set keeps it from undoing a concurrent registration.
-func (a *Agent) relabelNodes(ctx context.Context) bool {
+func (a *serverAgent) relabelNodes(ctx context.Context) bool {
 	s, here := a.driver.View().Catalog, a.cfg.Node.Datacenter
 	nodes, _ := s.Nodes(nil)
 	var ops []state.Operation

@@ -32,7 +32,7 @@ func TestANodeThatHadFailedInConsulStaysUnhealthyUntilItsAgentJoins(t *testing.T
 func TestExternalNodesGetTheNameOfARenamedDatacenter(t *testing.T) {
 	inMemCluster(t, "rename", func(c *memCluster) {
 		leader, _ := c.roles()
-		d := c.agents[leader].driver
+		d := c.agents[leader].server.driver
 		_, err := d.Write(c.t.Context(), state.RegisterCommand(catalog.Registration{
 			Node:    catalog.Node{Node: "db", Address: "192.0.2.1", Datacenter: "former", Meta: map[string]string{"rack": "a"}},
 			Service: &catalog.Service{ID: "db", Service: "db"},

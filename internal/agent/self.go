@@ -26,8 +26,8 @@ func (h agentAPI) Metrics() api.Metrics {
 	gauge("consul.members", float64(len(h.lan.Members())))
 	gauge("consul.monitor.listeners", float64(len(h.logStream.All())))
 	m.Gauges = append(m.Gauges, poolGauges(h.lan, "lan")...)
-	if h.wan != nil {
-		m.Gauges = append(m.Gauges, poolGauges(h.wan, "wan")...)
+	if h.inWAN() {
+		m.Gauges = append(m.Gauges, poolGauges(h.server.wan, "wan")...)
 	}
 	for i, s := range h.dns {
 		at := map[string]string{"address": h.cfg.DNSListen()[i].String()}
@@ -36,25 +36,25 @@ func (h agentAPI) Metrics() api.Metrics {
 	}
 	h.forwardMetrics(&m)
 	h.tlsMetrics(&m)
-	if h.driver == nil {
+	if h.server == nil {
 		return m
 	}
 	h.clusterMetrics(&m)
-	gauge("consul.datacenters", float64(len(h.others.Names())))
-	st := h.driver.server.Status()
+	gauge("consul.datacenters", float64(len(h.server.others.Names())))
+	st := h.server.driver.server.Status()
 	gauge("consul.raft.term", float64(st.Term))
 	gauge("consul.raft.commit_index", float64(st.Commit))
 	gauge("consul.raft.applied_index", float64(st.Applied))
 	gauge("consul.raft.last_index", float64(st.Last))
 	gauge("consul.raft.peers", float64(len(st.Config.Voters)))
 	gauge("consul.server.isLeader", map[bool]float64{true: 1}[st.Leading])
-	gauge("consul.raft.leader.lastContact", float64(h.driver.server.LastContact(h.driver.Now()).Milliseconds()))
-	kv := h.driver.server.View().KV
+	gauge("consul.raft.leader.lastContact", float64(h.server.driver.server.LastContact(h.server.driver.Now()).Milliseconds()))
+	kv := h.server.driver.server.View().KV
 	sessions, _ := kv.Sessions(nil)
 	gauge("consul.session_ttl.active", float64(len(sessions)))
 	gauge("consul.kvs.tombstones", float64(kv.Tombstones()))
-	h.driver.meters.Report(&m)
-	h.others.measure(&m)
+	h.server.driver.meters.Report(&m)
+	h.server.others.measure(&m)
 	return m
 }
 
@@ -154,26 +154,26 @@ func (h agentAPI) stats() map[string]map[string]string {
 	if h.cfg.ACL.Enabled {
 		groups["consul"]["acl"] = "enabled"
 	}
-	if h.driver == nil {
-		_, servers := h.remote.Servers()
+	if h.server == nil {
+		_, servers := h.client.remote.Servers()
 		groups["consul"]["known_servers"] = strconv.Itoa(len(servers))
 		return groups
 	}
 	groups["consul"]["bootstrap"] = strconv.FormatBool(h.cfg.Server.Expect == 1)
-	if h.wan != nil {
-		groups["serf_wan"] = poolStats(h.wan)
-		groups["serf_wan"]["datacenter_left"] = strconv.FormatBool(h.federation.out.Load()) // by 'praetor leave -wan'
+	if h.inWAN() {
+		groups["serf_wan"] = poolStats(h.server.wan)
+		groups["serf_wan"]["datacenter_left"] = strconv.FormatBool(h.server.federation.out.Load()) // by 'praetor leave -wan'
 	}
-	st := h.driver.server.Status()
+	st := h.server.driver.server.Status()
 	groups["consul"]["leader"] = strconv.FormatBool(st.Leading)
 	groups["consul"]["leader_addr"] = st.Address
-	groups["consul"]["known_datacenters"] = strconv.Itoa(len(h.others.Names()))
-	groups["wan_requests"] = h.others.requests()
+	groups["consul"]["known_datacenters"] = strconv.Itoa(len(h.server.others.Names()))
+	groups["wan_requests"] = h.server.others.requests()
 	groups["raft"] = map[string]string{
 		"state": raftState(st.Role), "term": fmt.Sprint(st.Term), "applied_index": fmt.Sprint(st.Applied),
 		"commit_index": fmt.Sprint(st.Commit), "last_log_index": fmt.Sprint(st.Last),
 		"num_peers":    strconv.Itoa(max(0, len(st.Config.Voters)-1)),
-		"last_contact": contactText(h.driver.server.LastContact(h.driver.Now())),
+		"last_contact": contactText(h.server.driver.server.LastContact(h.server.driver.Now())),
 	}
 	return groups
 }

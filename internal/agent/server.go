@@ -11,6 +11,7 @@ import (
 
 	"praetor/dns"
 	"praetor/internal/agent/config"
+	"praetor/internal/agent/gossip"
 	"praetor/internal/agent/limit"
 	"praetor/internal/agent/loop"
 	"praetor/internal/agent/telemetry"
@@ -22,8 +23,34 @@ import (
 	"praetor/raft/wal"
 )
 
+// serverAgent is the part of an agent that only servers have: Raft, the replicated
+// state and the connections to other datacenters.
+type serverAgent struct {
+	*Agent
+	driver     *driver
+	others     *datacenters
+	wal        *wal.WAL     // nil if the state is kept only in memory
+	wan        *gossip.Pool // nil if the WAN port is disabled
+	federation *federation  // nil if wan is nil
+}
+
+func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners) error {
+	if err := a.buildServer(ctx, c, ls); err != nil {
+		return err
+	}
+	return a.buildWAN(c, ls.wan)
+}
+
+func (a *serverAgent) serveRole(ctx context.Context, ls *listeners) {
+	if a.wan != nil {
+		a.serveWAN(ctx)
+		a.goRun(func() { a.followDistances(ctx) })
+	}
+	a.serveServers(ctx, ls.server)
+}
+
 // buildServer opens the log and creates the core and the driver of a server.
-func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) error {
+func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) error {
 	core, err := a.newServer(c.Now())
 	if err != nil {
 		return err
@@ -52,7 +79,7 @@ func (a *Agent) buildServer(ctx context.Context, c loop.Clock, ls *listeners) er
 
 // serveServers answers other servers, and agents that forward requests, until
 // ctx ends.
-func (a *Agent) serveServers(ctx context.Context, l net.Listener) {
+func (a *serverAgent) serveServers(ctx context.Context, l net.Listener) {
 	answers := transport.Handler(http.HandlerFunc(a.routes.ServeForwarded), a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
 	if a.access != nil {
 		answers = a.access.ForAgents(answers)
@@ -83,7 +110,7 @@ func (a *Agent) serveServers(ctx context.Context, l net.Listener) {
 }
 
 // newServer opens the log and creates a server's core from it.
-func (a *Agent) newServer(now time.Duration) (*server.Server, error) {
+func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 	var stored raft.Stored
 	var snapshot *state.View
 	cfg := a.serverConfig()
@@ -130,7 +157,7 @@ func tuning(c config.Raft) server.Config {
 	}
 }
 
-func (a *Agent) serverConfig() server.Config {
+func (a *serverAgent) serverConfig() server.Config {
 	t := tuning(a.cfg.Raft)
 	r := t.Raft
 	r.HeartbeatInterval = a.cfg.Raft.Heartbeat
@@ -153,7 +180,7 @@ func (a *Agent) serverAddr() netip.AddrPort {
 	return netip.AddrPortFrom(a.cfg.Addresses.Advertise, uint16(a.cfg.Ports.Server))
 }
 
-func (a *Agent) expect() int {
+func (a *serverAgent) expect() int {
 	if a.cfg.Server.Expect > 1 {
 		return a.cfg.Server.Expect
 	}

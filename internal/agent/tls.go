@@ -18,16 +18,16 @@ func (a *Agent) newTrust() (*trust.Policy, error) {
 	lan := trust.Pool{Keys: a.guard.Keys, Members: func() []swim.Member { return a.lan.Members() }}
 	all := trust.Pool{
 		Keys: func() []keyring.Key {
-			if a.wan == nil {
+			if !a.inWAN() {
 				return nil
 			}
-			return a.wan.Guard.Keys()
+			return a.server.wan.Guard.Keys()
 		},
 		Members: func() []swim.Member {
-			if a.wan == nil {
+			if !a.inWAN() {
 				return nil
 			}
-			return slices.Concat(a.wan.Members(), a.others.members((*wan.Directory).Outsiders))
+			return slices.Concat(a.server.wan.Members(), a.server.others.members((*wan.Directory).Outsiders))
 		},
 	}
 	return trust.New(a.cfg, lan, all, a.log)
@@ -58,7 +58,7 @@ func (a *Agent) tlsMetrics(m *api.Metrics) {
 	if !ca.IsZero() {
 		gauge("consul.agent.tls.ca.expiry", time.Until(ca).Seconds())
 	}
-	if a.driver != nil {
+	if a.server != nil {
 		gauge("consul.server.port_open", map[bool]float64{true: 1}[a.trust.Rule() == trust.Rule{}])
 	}
 }
