@@ -310,15 +310,11 @@ func TestEveryCommandIsInTheReference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	help, err := exec.CommandContext(context.Background(), bin["praetor"], "help").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
 	p, err := readPage("reference/commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var have, want []string
+	var have []string
 	for _, b := range p.blocks {
 		if line, ok := strings.CutPrefix(b.body[0], "$ praetor "); ok {
 			name := strings.TrimSuffix(line, " -h")
@@ -328,10 +324,28 @@ func TestEveryCommandIsInTheReference(t *testing.T) {
 			}
 		}
 	}
-	for _, m := range regexp.MustCompile(`(?m)^  ([a-z-]+(?: [a-z-]+)*)  `).FindAllStringSubmatch(string(help), -1) {
-		want = append(want, m[1])
-	}
+	want := listedCommands(t, bin["praetor"])
+	slices.Sort(have)
+	slices.Sort(want)
 	if !slices.Equal(have, want) {
 		t.Errorf("the commands are\n%q, and the page has\n%q", want, have)
 	}
+}
+
+// listedCommands returns the commands in the program's help for a group, or in its
+// top-level help, where a group appears as "NAME ...".
+func listedCommands(t *testing.T, program string, group ...string) []string {
+	help, err := exec.CommandContext(t.Context(), program, append(group, "-h")...).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, m := range regexp.MustCompile(`(?m)^  ([a-z-]+(?: [a-z-]+)*)( \.\.\.)?  `).FindAllStringSubmatch(string(help), -1) {
+		if m[2] != "" {
+			names = append(names, listedCommands(t, program, m[1])...)
+		} else {
+			names = append(names, m[1])
+		}
+	}
+	return names
 }

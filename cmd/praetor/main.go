@@ -45,28 +45,28 @@ func commands() []command {
 // groups describes the groups of commands that begin with the same words.
 var groups = map[string]string{
 	"kv":       "read and write the key/value store",
-	"catalog":  "look at the catalog of nodes and services",
-	"operator": "look after the servers",
-	"session":  "look after the sessions that hold locks",
-	"services": "register services with the agent",
-	"snapshot": "save the state of the cluster, and restore it",
+	"catalog":  "list datacenters, nodes and services",
+	"operator": "inspect and manage the servers",
+	"session":  "manage the sessions that hold locks",
+	"services": "register and deregister services on the agent",
+	"snapshot": "back up and restore the cluster's state",
 
-	"acl":                  "say who may do what",
-	"acl token":            "manage the tokens that programs and people send",
-	"acl policy":           "manage rules",
-	"acl role":             "manage sets of policies",
-	"acl auth-method":      "manage whose JWTs a login accepts",
-	"acl binding-rule":     "manage what a login gives",
-	"acl templated-policy": "look at the rules for common purposes",
+	"acl":                  "manage tokens, policies and roles",
+	"acl token":            "manage tokens",
+	"acl policy":           "manage policies, which are named sets of rules",
+	"acl role":             "manage roles, which are named sets of policies",
+	"acl auth-method":      "manage the JWT issuers that login trusts",
+	"acl binding-rule":     "manage the permissions that a login grants",
+	"acl templated-policy": "show the built-in policy templates",
 
-	"tls":      "make and check certificates",
-	"tls ca":   "make a certificate authority",
-	"tls cert": "make and check the certificates of agents and people",
+	"tls":      "create and check certificates",
+	"tls ca":   "create a certificate authority",
+	"tls cert": "create and check certificates for agents and users",
 
-	"operator raft":       "see and change who replicates the log, and who leads",
-	"operator datacenter": "see and change which cluster has a datacenter's name",
-	"operator usage":      "count what is registered",
-	"operator autopilot":  "see how the servers are, and how they are looked after",
+	"operator raft":       "inspect and change the Raft voters and the leader",
+	"operator datacenter": "inspect and change which cluster owns a datacenter name",
+	"operator usage":      "count registered nodes and services",
+	"operator autopilot":  "show server health and configure autopilot",
 }
 
 // streams are the standard streams of a command.
@@ -135,7 +135,7 @@ func find(args []string) (cmd command, rest []string, ok bool) {
 // group, or an error.
 func runGroup(group string, args []string, about string, s streams) int {
 	list := fmt.Sprintf("Usage: praetor %s COMMAND [options]\n\n  %s\n\nCommands:\n%s\nRun 'praetor %s COMMAND -h' for what it does, with an example.\n",
-		group, about, listCommands(func(c command) bool { return strings.HasPrefix(c.name, group+" ") }), group)
+		group, about, listCommands(group), group)
 	switch {
 	case len(args) == 0:
 		fmt.Fprint(s.stderr, list)
@@ -158,20 +158,45 @@ func isHelp(arg string) bool {
 	return arg == "help" || arg == "-h" || arg == "-help" || arg == "--help"
 }
 
-// overview returns the text of 'praetor help'.
-func overview() string {
-	return "Usage: praetor COMMAND [options]\n\n" +
-		"  Service discovery, health checks and a key/value store for a cluster.\n" +
-		"  Begin with 'praetor agent -dev', which runs an agent alone and in memory.\n\n" +
-		"Commands:\n" + listCommands(func(command) bool { return true }) +
-		"\nRun 'praetor COMMAND -h' for what it does, with an example.\n"
+// topics arranges the top-level commands and groups for 'praetor help'.
+var topics = []struct {
+	title string
+	names []string
+}{
+	{"Run an agent", []string{"agent", "validate", "reload", "leave"}},
+	{"Services", []string{"services", "catalog", "maint", "rtt"}},
+	{"Keys and coordination", []string{"kv", "lock", "session", "watch", "event"}},
+	{"Manage the cluster", []string{"members", "join", "force-leave", "operator", "snapshot"}},
+	{"Security", []string{"acl", "login", "logout", "tls", "keygen", "keyring"}},
+	{"Troubleshoot", []string{"info", "monitor", "debug"}},
+	{"Other", []string{"completion", "version"}},
 }
 
-// listCommands returns the chosen commands with their one-line descriptions.
-func listCommands(chosen func(command) bool) string {
+// overview returns the text of 'praetor help'.
+func overview() string {
+	var b strings.Builder
+	b.WriteString("Usage: praetor COMMAND [options]\n\n" +
+		"  Service discovery, health checks and a key/value store for a cluster.\n" +
+		"  Start with 'praetor agent -dev', which runs a single agent in memory.\n")
+	for _, topic := range topics {
+		fmt.Fprintf(&b, "\n%s:\n", topic.title)
+		for _, name := range topic.names {
+			if cmd, _, ok := find([]string{name}); ok {
+				fmt.Fprintf(&b, "  %-13s  %s\n", name, cmd.synopsis)
+			} else {
+				fmt.Fprintf(&b, "  %-13s  %s\n", name+" ...", groups[name])
+			}
+		}
+	}
+	b.WriteString("\nRun 'praetor COMMAND -h' for its subcommands, or its options and an example.\n")
+	return b.String()
+}
+
+// listCommands returns the commands in a group with their one-line descriptions.
+func listCommands(group string) string {
 	var b strings.Builder
 	for _, c := range commands() {
-		if chosen(c) {
+		if strings.HasPrefix(c.name, group+" ") {
 			fmt.Fprintf(&b, "  %-29s  %s\n", c.name, c.synopsis)
 		}
 	}

@@ -1,0 +1,21 @@
+package main
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestHelpListsEveryCommandOnce(t *testing.T) {
+	var got []string
+	for _, topic := range topics {
+		got = append(got, topic.names...)
+	}
+	want := topNames()
+	slices.Sort(got)
+	slices.Sort(want)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("commands in the help topics (-want +got):\n%s", diff)
+	}
+}
