@@ -32,8 +32,12 @@ func (h *hunter) prepare(ctx context.Context, all []Bug) (err error) {
 		}
 	}
 	for _, name := range h.plays {
-		if rule, err := h.scenario(ctx, h.clean, name, 1); err != nil || rule != "" {
-			return fmt.Errorf("bugs: the code without a bug breaks %q in scenario %s: %w", rule, name, err)
+		rule, err := h.scenario(ctx, h.clean, name, 1)
+		if err != nil {
+			return fmt.Errorf("bugs: run scenario %s without a planted bug: %w", name, err)
+		}
+		if rule != "" {
+			return fmt.Errorf("bugs: the code without a bug breaks %q in scenario %s", rule, name)
 		}
 	}
 	done := map[string]bool{}
