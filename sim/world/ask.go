@@ -87,11 +87,6 @@ func (w *world) put(via *host, key, value string, done func(*history.Op)) {
 	w.ask("client", via, history.Ask{Kind: history.Put, Key: key, Value: value}, done)
 }
 
-// get reads a key through a server that runs. done is called once.
-func (w *world) get(via *host, key string, mode state.ReadMode, done func(*history.Op)) {
-	w.ask("client", via, history.Ask{Kind: history.Get, Key: key, Mode: mode}, done)
-}
-
 // submit makes an attempt at a write.
 func (w *world) submit(via *host, op *history.Op, done func(*history.Op)) {
 	via.proc.submit(op.Command, func(a server.Answer) {
@@ -99,10 +94,6 @@ func (w *world) submit(via *host, op *history.Op, done func(*history.Op)) {
 		if op.Kind == history.Txn && r.Outcome == history.Acked {
 			out, _ := state.DecodeOutcome(a.Result.Data) // one that is damaged has no results
 			w.check.Transactions.Wrote(op, out.Results, r.Index)
-		}
-		if r.Outcome == history.Unknown && w.sabotage.resend && via.proc != nil && !errors.Is(a.Err, errCrashed) {
-			w.after(0, func() { w.submit(via, op, done) })
-			return
 		}
 		w.answered(op, via, r, done)
 	})
@@ -211,25 +202,18 @@ func (t *watch) wake() {
 
 // evaluate reads the view, and registers on what it reads if it waits.
 func (t *watch) evaluate(v *state.View) (list []history.Row, index uint64) {
-	if s := t.proc.host.world.sabotage; s.frozen != nil && t.op.Mode == state.Stale {
-		v = s.frozen
-	}
 	t.seen = v.Shown()
-	waiter := t.waiter
-	if t.proc.host.world.sabotage.deaf {
-		waiter = nil
-	}
 	if t.op.Kind == history.TxnGet {
 		return t.readPair(v)
 	}
 	if t.op.Kind == history.List {
-		entries, index := v.KV.List(t.op.Key, waiter)
+		entries, index := v.KV.List(t.op.Key, t.waiter)
 		for _, e := range entries {
 			list = append(list, rowOf(e))
 		}
 		return list, index
 	}
-	e, index := v.KV.Get(t.op.Key, waiter)
+	e, index := v.KV.Get(t.op.Key, t.waiter)
 	if e != nil {
 		list = []history.Row{rowOf(e)}
 	}
@@ -246,9 +230,6 @@ func (t *watch) answer(list []history.Row, index uint64) {
 	t.stop()
 	w := p.host.world
 	age := p.server.LastContact(p.now())
-	if w.sabotage.young {
-		age = 0
-	}
 	known := p.server.Status().Leader != ""
 	w.answered(t.op, p.host, history.Reply{Outcome: history.Acked, Index: max(index, 1), Found: list, Known: known, Age: age}, t.done)
 }

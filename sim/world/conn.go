@@ -311,9 +311,9 @@ func (c *conn) deliver(p *process, f frame) {
 		w.Fail(ruleDecode, []string{from.host.name, to.name}, "%v in %x", err, f.data)
 		return
 	}
-	if tamper := w.sabotage.tamper; tamper != nil {
+	if w.tamper != nil {
 		changed := body // so that body need not be on the heap
-		tamper(to, &changed)
+		w.tamper(to.name, w.now, &changed)
 		body = changed
 	}
 	w.check.Received(p, from.host, body)

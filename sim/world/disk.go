@@ -97,11 +97,9 @@ func (s *storage) sync(batch diskqueue.Batch) {
 	w := s.proc.host.world
 	w.counts.Syncs++
 	w.syncs(s.proc.host)
-	if !w.sabotage.noSync {
-		if err := s.wal.Sync(); err != nil {
-			s.fail(err)
-			return
-		}
+	if err := s.wal.Sync(); err != nil {
+		s.fail(err)
+		return
 	}
 	s.busy = false
 	s.next()

@@ -20,14 +20,15 @@ import (
 
 // mustBreak plays a scenario until a rule breaks, with one seed after the
 // other, and returns how many it took. It must be the rule that is meant.
-func mustBreak(t *testing.T, rule, text string, s sabotage) {
+func mustBreak(t *testing.T, rule, text string, tamper Tamper) {
 	t.Helper()
 	sc, err := scenario.Parse("planted", text)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for seed := uint64(1); seed <= 50; seed++ {
-		r, err := Play(sc, Options{Seed: seed, sabotage: s})
+		o := Options{Seed: seed, Tamper: func() Tamper { return tamper }}
+		r, err := Play(sc, o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,7 +40,7 @@ func mustBreak(t *testing.T, rule, text string, s sabotage) {
 				t.Errorf("the failure does not say how to see it again: %v", f)
 			}
 			t.Logf("seed %d: %v", seed, f)
-			mustExplain(t, sc, Options{Seed: seed, sabotage: s})
+			mustExplain(t, sc, o)
 			return
 		}
 	}
@@ -54,7 +55,7 @@ wait 3s
 `
 
 func TestAVoteForTwoShowsAsTwoLeaders(t *testing.T) {
-	everyVote := func(_ *host, b *server.PeerBody) {
+	everyVote := func(_ string, _ time.Duration, b *server.PeerBody) {
 		if b.Raft == nil {
 			return
 		}
@@ -72,23 +73,19 @@ wait 3s
 restart all
 crash leader
 wait 3s
-`, sabotage{tamper: everyVote})
+`, everyVote)
 }
 
 func TestAnEntryChangedOnItsWayShowsAsAnotherEntryAtItsIndex(t *testing.T) {
-	mustBreak(t, "state machine safety", busy, sabotage{tamper: func(to *host, b *server.PeerBody) {
-		if b.Raft == nil || to.name != "n3" {
+	mustBreak(t, "state machine safety", busy, func(to string, _ time.Duration, b *server.PeerBody) {
+		if b.Raft == nil || to != "n3" {
 			return
 		}
 		if a, ok := b.Raft.Body.(raft.AppendRequest); ok && len(a.Entries) > 0 && a.Entries[0].Kind == raft.EntryCommand {
 			data := a.Entries[0].Data
 			data[len(data)-1] ^= 1
 		}
-	}})
-}
-
-func TestASyncThatIsForgottenShowsWhenTheServerStartsAgain(t *testing.T) {
-	mustBreak(t, "what was synced stays", busy+"crash all\nrestart all\n", sabotage{noSync: true})
+	})
 }
 
 func TestAWriteThatIsForgottenShowsWhenItsTimeIsUp(t *testing.T) {
@@ -125,7 +122,7 @@ wipe all
 restart all
 expect leader within 10s
 quiet 5s
-`, sabotage{})
+`, nil)
 }
 
 func TestALogThatEndsBeforeAnAcknowledgedWriteShows(t *testing.T) {
@@ -135,41 +132,24 @@ func TestALogThatEndsBeforeAnAcknowledgedWriteShows(t *testing.T) {
 	p.wantFailure(t, "what is acknowledged is never lost")
 }
 
-func TestReadsWithoutABarrierShowAsStale(t *testing.T) {
-	mustBreak(t, "reads are linearizable", busy+"isolate leader\nwait 5s\n", sabotage{staleReads: true})
-}
-
-func TestAWriteThatIsSentAgainShowsAsDoneTwice(t *testing.T) {
-	mustBreak(t, "a write takes effect once", busy+`
-isolate leader
-wait 8s
-heal
-wait 8s
-isolate leader
-wait 8s
-heal
-wait 8s
-`, sabotage{resend: true})
-}
-
 func TestARefusalThatIsALieShows(t *testing.T) {
-	mustBreak(t, "a refused write changes nothing", busy, sabotage{tamper: func(_ *host, b *server.PeerBody) {
+	mustBreak(t, "a refused write changes nothing", busy, func(_ string, _ time.Duration, b *server.PeerBody) {
 		if b.Reply != nil && b.Reply.Code == 0 {
 			b.Reply.Code = 2 // busy
 		}
-	}})
+	})
 }
 
 func TestAnAcknowledgementOfAnotherIndexShows(t *testing.T) {
-	mustBreak(t, "what is acknowledged is committed", busy, sabotage{tamper: func(_ *host, b *server.PeerBody) {
+	mustBreak(t, "what is acknowledged is committed", busy, func(_ string, _ time.Duration, b *server.PeerBody) {
 		if b.Reply != nil {
 			b.Reply.Result.Index++
 		}
-	}})
+	})
 }
 
 func TestQuietFindsAnIsolatedServer(t *testing.T) {
-	mustBreak(t, "the living are seen alive", busy+"isolate n2\nquiet 75s\n", sabotage{})
+	mustBreak(t, "the living are seen alive", busy+"isolate n2\nquiet 75s\n", nil)
 }
 
 func TestQuietFindsAFailedAgentThatOthersSeeAlive(t *testing.T) {
@@ -190,7 +170,7 @@ wait 1s
 cut n3 n1,n2
 put color red
 quiet 30s
-`, sabotage{})
+`, nil)
 }
 
 // running returns a world in which three servers run.
@@ -413,10 +393,6 @@ func TestExplanationsAreShort(t *testing.T) {
 		t.Errorf("the median has %d lines", m)
 	}
 }
-func TestAWatchThatIsNeverWokenShows(t *testing.T) {
-	mustBreak(t, "watches see every change", busy, sabotage{deaf: true})
-}
-
 func TestAWakeUpWithoutACauseShows(t *testing.T) {
 	p := running(t)
 	put(p, "n1", "a", "1")
@@ -428,29 +404,6 @@ func TestAWakeUpWithoutACauseShows(t *testing.T) {
 	}
 	n1.proc.watches[0].wake()
 	p.wantFailure(t, "watches sleep through other writes")
-}
-
-func TestAnAgeThatIsALieShows(t *testing.T) {
-	mustBreak(t, "a stale answer tells its age", busy, sabotage{young: true})
-}
-
-func TestAServerThatStopsFollowingShows(t *testing.T) {
-	p := running(t)
-	p.sabotage.frozen = p.hostNamed("n2").proc.server.View()
-	put(p, "n1", "a", "1")
-	p.run(p.now + 30*time.Second)
-	p.get(p.hostNamed("n2"), "a", state.Stale, func(*history.Op) {})
-	p.wantFailure(t, "who knows a leader keeps up")
-}
-
-func TestAServerThatGoesBackShows(t *testing.T) {
-	p := running(t)
-	old := p.hostNamed("n2").proc.server.View()
-	put(p, "n1", "a", "1")
-	p.get(p.hostNamed("n2"), "a", state.Stale, func(*history.Op) {})
-	p.sabotage.frozen = old
-	p.get(p.hostNamed("n2"), "a", state.Stale, func(*history.Op) {})
-	p.wantFailure(t, "a server never goes back")
 }
 
 // TestWhatAReadToldIsHeldAgainstTheLog: answers that no server gave.

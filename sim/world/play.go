@@ -33,7 +33,6 @@ type Options struct {
 
 	Tamper func() Tamper // makes the bug of a run, for tests; or nil
 
-	sabotage  sabotage
 	Requests  *[]string        // takes what clients and operators did, as steps; nil: nothing
 	Done      *[]time.Duration // takes when each step was over, of those that were begun; nil: nothing
 	Packets   *PacketLog       // collects the faults of single packets; nil: none
@@ -85,10 +84,9 @@ func Play(s *scenario.Scenario, o Options) (Result, error) {
 	}
 	replay := fmt.Sprintf("%s run %s -seed %d", cmp.Or(o.Program, InRepository), s.Name, o.Seed)
 	p := &player{world: newWorld(o.Seed, replay, o.Out, o.Verbose), scenario: s, done: o.Done}
-	p.world.sabotage, p.requests = o.sabotage, o.Requests
+	p.requests = o.Requests
 	if o.Tamper != nil {
-		tamper := o.Tamper()
-		p.world.sabotage.tamper = func(to *host, b *server.PeerBody) { tamper(to.name, p.now, b) }
+		p.world.tamper = o.Tamper()
 	}
 	p.packetLog, p.until, p.most = o.Packets, o.Until, o.MaxEvents
 	if o.Record {

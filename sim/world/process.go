@@ -385,7 +385,7 @@ func (p *process) read(mode state.ReadMode, done func(server.Answer)) {
 		done(a)
 	}
 	p.turn(func() {
-		if p.host.world.sabotage.staleReads || mode == state.Stale && p.server.LastContact(p.now()) != server.UnknownAge || mode == state.Default && p.server.Current(p.now()) {
+		if mode == state.Stale && p.server.LastContact(p.now()) != server.UnknownAge || mode == state.Default && p.server.Current(p.now()) {
 			p.answer([]server.Answer{{ID: id}})
 			return
 		}

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"praetor/internal/server"
-	"praetor/internal/state"
 	"praetor/sim/check"
 	"praetor/sim/fault"
 	"praetor/sim/internal/workload"
@@ -41,7 +39,7 @@ type world struct {
 	triggers  []*trigger
 	record    *recorder // nil: the run is not recorded
 	check     *check.Checkers
-	sabotage  sabotage
+	tamper    Tamper        // or nil
 	requests  *[]string     // collects what clients and operators did, as steps; or nil
 	scratch   []byte        // memory for the message that is being encoded
 	packetLog *PacketLog    // collects the faults of single packets; or nil
@@ -90,18 +88,6 @@ func (c *Counts) Add(d Counts) {
 	c.Reads += d.Reads
 	c.Lookups += d.Lookups
 	c.FalseDeaths += d.FalseDeaths
-}
-
-// sabotage plants bugs, so that tests can show that the checkers find them.
-// Outside of tests it is zero.
-type sabotage struct {
-	noSync     bool                               // confirm writes without syncing them
-	staleReads bool                               // answer reads without a barrier
-	deaf       bool                               // never wake a blocking query
-	young      bool                               // say of every answer that it is fresh
-	frozen     *state.View                        // the old state that stale reads see
-	resend     bool                               // clients repeat a write that may have been applied
-	tamper     func(to *host, b *server.PeerBody) // change a message between servers
 }
 
 func newWorld(seed uint64, replay string, out io.Writer, verbose bool) *world {
