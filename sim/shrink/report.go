@@ -7,13 +7,28 @@ import (
 	"strings"
 	"time"
 
+	"praetor/sim/fault"
 	"praetor/sim/scenario"
 	"praetor/sim/story"
 	"praetor/sim/world"
 )
 
-// faultSteps are the steps that count as faults; what ends one does not.
-var faultSteps = []string{"crash", "kill", "isolate", "cut", "disk", "clock", "timing", "network", "link", "wipe", "rewind", "leave", "resign", "partition", "clog", "pause", "cpu", "bounce", "move", "replace", "binary", "rekey", "rot", "doom", "demote", "transfer", "topology", "lose", "double", "delay", "flap"}
+// isFault reports whether a verb injects a fault. A verb that is named after a
+// fault.Kind does, so a new fault needs no entry here.
+func isFault(verb string) bool {
+	switch verb {
+	case "binary", "clock", "cpu", "disk", "doom", "flap", "link", "network", "partition", "rekey", "topology":
+		return true
+	case "restart", "join", "force-leave": // the ledger counts these, but they repair a cluster
+		return false
+	}
+	for k := range fault.Kinds {
+		if k.String() == verb {
+			return true
+		}
+	}
+	return false
+}
 
 // requestSteps are those that count as requests.
 var requestSteps = []string{
@@ -62,7 +77,7 @@ func (s *shrinker) size() (n Size) {
 			if joins {
 				n.Faults++
 			}
-		case slices.Contains(faultSteps, st.Verb):
+		case isFault(st.Verb):
 			n.Faults++
 		case slices.Contains(requestSteps, st.Verb):
 			n.Requests++

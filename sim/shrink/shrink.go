@@ -121,7 +121,7 @@ func sound(lines []string) bool {
 			continue
 		}
 		switch verb := stepIn(st).Verb; {
-		case slices.Contains(faultSteps, verb):
+		case isFault(verb):
 			well, recovers = false, false
 		case verb == "recover":
 			recovers = st.Args[0] == "all"

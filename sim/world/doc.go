@@ -30,6 +30,8 @@
 //	conn.go           connections between servers, which behave like TCP
 //
 //	faults.go         where a fault is drawn (strikes) and where it is counted
+//	link_faults.go    faults that block a link: cuts, partitions, firewalls
+//	host_faults.go    faults of a machine: pauses, clock skew, lost disks
 //
 //	request.go        requests from a client agent to a server
 //	wan.go            how the servers of several datacenters know each other

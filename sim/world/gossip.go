@@ -46,7 +46,7 @@ func (w *world) sendPacket(from *host, p swim.Packet) {
 	d.sent = w.sends(from, to, func() (string, story.About) { return w.packetAbout(p.Data) })
 	l.wire.sent++
 	d.num = l.wire.sent
-	if l.stops() || !l.understood() || l.firewall.drops(d.port) {
+	if l.dropsDatagram(d) {
 		d.lose()
 		return
 	}
@@ -225,7 +225,7 @@ func (x *exchange) arrive() {
 	if x.givenUp() {
 		return
 	}
-	if there.stops() || back.stops() || there.firewall.drops(x.ask.To.Port()) {
+	if there.stops() || back.stops() || there.dropsRequest(x.ask.To.Port()) {
 		x.timeOut("the link is cut")
 		return
 	}

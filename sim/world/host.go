@@ -35,6 +35,8 @@ const (
 // host is a machine: everything that survives a crash of the agent on it. The
 // agent is a server or a client agent.
 type host struct {
+	hostFaults
+
 	world  *world
 	num    int // from 0; the address is 10.0.0.num+1
 	name   string
@@ -49,17 +51,14 @@ type host struct {
 	backup           *disk.Disk // an older copy, or nil
 	storage          storageProfile
 	faults           diskFaults
-	rehearsals       *rand.Rand    // see rehearse
-	proc             *process      // nil while the agent is down
-	life             int           // how often the agent was started
-	left             bool          // its agent has left; only a step starts it again
-	gone             time.Duration // when it last came back after it had left
-	moves            int           // how often its address changed
-	moved            *injection    // the step that changed it last, or nil
-	renamed          int           // how often it got a new ID
-	program          program
-	key              gossipKey
-	skew             skew           // of its clock
+	rehearsals       *rand.Rand     // see rehearse
+	proc             *process       // nil while the agent is down
+	life             int            // how often the agent was started
+	left             bool           // its agent has left; only a step starts it again
+	gone             time.Duration  // when it last came back after it had left
+	moves            int            // how often its address changed
+	moved            *injection     // the step that changed it last, or nil
+	renamed          int            // how often it got a new ID
 	timing           timing         // of its server's elections and its gossip
 	load             load           // on its CPU
 	known            []*host        // the hosts that its agent last saw alive

@@ -45,25 +45,16 @@ type network struct {
 
 // link carries packets from one host to another, in this direction only.
 type link struct {
+	linkFaults
 	world    *world
 	from, to *host
-	own      *profile      // nil: the network's profile applies
-	distance time.Duration // the delay that the topology adds
-	cut      *injection    // the step that cut the link; nil: it is not cut
-	firewall firewall
-	clog     clog
+	own      *profile        // nil: the network's profile applies
+	distance time.Duration   // the delay that the topology adds
 	planned  []*plannedFault // faults for single packets that have not been sent yet
 	wire     wire
 	rand     *rand.Rand // for the latency of connections
 	loose    *rand.Rand // for the latency of datagrams, so that one more of them changes no connection
 	streams  faultStreams
-}
-
-// clog is a period in which nothing arrives over a link. At its end, everything
-// that waited arrives at once.
-type clog struct {
-	until time.Duration
-	cause *injection
 }
 
 // wire is the state that earlier packets left on a link.
@@ -89,47 +80,11 @@ func (l *link) leavesDatacenter() bool {
 	return l.world.datacenters > 0 && l.from.group != l.to.group
 }
 
-// sever cuts the link, unless it is cut already.
-func (l *link) sever(d *injection) {
-	d.fire()
-	if l.cut == nil {
-		l.set(d)
-	}
-}
-
-// set cuts the link, or heals it if cut is nil.
-func (l *link) set(cut *injection) {
-	if l.cut != cut {
-		l.world.disturbed = l.world.now
-		l.from.noteTrouble()
-		l.to.noteTrouble()
-		l.cut = cut
-		l.world.links(l)
-	}
-}
-
 func (l *link) profile() *profile {
 	if l.own != nil {
 		return l.own
 	}
 	return &l.world.net.base
-}
-
-// stops reports whether the link is cut. Call it only when something is about to
-// cross the link: a cut then counts as effective.
-func (l *link) stops() bool {
-	l.cut.effect()
-	return l.cut != nil
-}
-
-// clogged returns the end of the clog, if the link is clogged. Call it only when
-// something is about to arrive: the clog then counts as effective.
-func (l *link) clogged() (until time.Duration, ok bool) {
-	if l.clog.until <= l.world.now {
-		return 0, false
-	}
-	l.clog.cause.effect()
-	return l.clog.until, true
 }
 
 // strikes draws whether a fault strikes a packet.

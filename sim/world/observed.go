@@ -154,12 +154,6 @@ func (h *host) troubled() bool {
 	return apart > 0 && 2*apart >= others
 }
 
-// silent reports whether no gossip comes through a link that the other side
-// understands.
-func (l *link) silent() bool {
-	return l.cut != nil || l.clog.until > l.world.now || l.from.key.number != l.to.key.number || l.from.program.speech == older
-}
-
 // noteTrouble notes that a host is in trouble, if it is. It is called before
 // that may end.
 func (h *host) noteTrouble() {

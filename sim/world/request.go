@@ -175,7 +175,7 @@ func (c *call) connect(to *host) {
 	c.from.later(there.reliableLatency(packetConnect, handshake)+back.reliableLatency(packetConnect, handshake), func() {
 		switch {
 		case c.ended:
-		case there.stops() || back.stops() || there.firewall.drops(portServer):
+		case there.stops() || back.stops() || there.dropsRequest(portServer):
 			c.from.later(start+dialTimeout-from.world.now, c.unreached)
 		case to.proc == nil || to.proc.server == nil:
 			c.unreached()
@@ -259,7 +259,7 @@ func (w *world) carry(c parcel, arrive, lost func()) {
 	var try func()
 	try = func() {
 		switch {
-		case !l.stops() && (c.kind != packetAsks || !l.firewall.drops(portServer)):
+		case !l.stops() && (c.kind != packetAsks || !l.dropsRequest(portServer)):
 			if until, ok := l.clogged(); ok {
 				w.at(until, try)
 				return

@@ -3,6 +3,7 @@ package world
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -15,7 +16,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// actions maps each verb to the function that runs the step.
+// actions maps each verb to the function that runs the step. init adds the verbs
+// of linkActions and hostActions.
 var actions = map[string]func(*player, scenario.Step) error{
 	"servers":     (*player).servers,
 	"server":      (*player).server,
@@ -30,41 +32,12 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"demote":      (*player).demote,
 	"transfer":    (*player).transfer,
 
-	"network":   (*player).setNetwork,
-	"link":      (*player).setLink,
-	"topology":  (*player).setTopology,
-	"cut":       (*player).cut,
-	"isolate":   (*player).isolate,
-	"dark":      (*player).darken,
-	"firewall":  (*player).setFirewall,
-	"partition": (*player).partition,
-	"clog":      (*player).clog,
-	"flap":      (*player).flap,
-	"heal":      (*player).heal,
-	"lose":      (*player).lose,
-	"double":    (*player).double,
-	"delay":     (*player).delay,
-
-	"crash":   eachHost(fault.Crash, wasUp((*host).crash)),
-	"kill":    eachHost(fault.Kill, wasUp(func(h *host) { h.kill("killed") })),
-	"restart": eachHost(fault.Restart, (*host).restart),
-	"bounce":  eachHost(fault.Bounce, (*host).bounce),
-	"pause":   (*player).pause,
-	"resume":  (*player).resume,
-	"cpu":     (*player).setCPU,
-	"clock":   (*player).setClock,
-	"timing":  (*player).setTiming,
-	"binary":  (*player).setProgram,
-	"rekey":   (*player).setGossipKey,
-	"move":    (*player).move,
-	"replace": eachHost(fault.Replace, (*host).replace),
-
-	"disk":   (*player).setDisk,
-	"wipe":   (*player).wipe,
-	"backup": (*player).backup,
-	"rewind": eachHost(fault.Rewind, (*host).rewind),
-	"rot":    (*player).rotDisk,
-	"doom":   (*player).doom,
+	"network":  (*player).setNetwork,
+	"link":     (*player).setLink,
+	"topology": (*player).setTopology,
+	"lose":     (*player).lose,
+	"double":   (*player).double,
+	"delay":    (*player).delay,
 
 	"put":         clientRequest(history.Put),
 	"cas":         clientRequest(history.CAS),
@@ -123,7 +96,11 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"mark": (*player).mark,
 }
 
-func init() { actions["when"] = (*player).when } // here, as it refers to actions
+func init() {
+	actions["when"] = (*player).when // here, as it refers to actions
+	maps.Copy(actions, linkActions)
+	maps.Copy(actions, hostActions)
+}
 
 // workloadStep returns the action for a step that package workload implements.
 func workloadStep(do func(*workload.Set, scenario.Step) error) func(*player, scenario.Step) error {

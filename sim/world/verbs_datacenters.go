@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"praetor/sim/fault"
 	"praetor/sim/kernel"
 	"praetor/sim/scenario"
 )
@@ -81,39 +80,4 @@ func (p *player) within(st scenario.Step, do func() error) error {
 	p.group = dc
 	defer func() { p.group = was }()
 	return do()
-}
-
-// darken cuts a datacenter off from all others.
-func (p *player) darken(st scenario.Step) error {
-	dc := p.datacenterNamed(st.Args[0])
-	if dc == 0 {
-		return fmt.Errorf("it is: %s", st.Usage())
-	}
-	p.around(inGroup(slices.Clone(p.hosts), dc), (*link).sever, p.inject(fault.Dark))
-	return nil
-}
-
-// firewall drops what goes to one of the two ports for other datacenters.
-type firewall struct {
-	port  uint16     // 0: none
-	cause *injection // the step that set it up, or nil
-}
-
-// drops reports whether the firewall lets nothing through to a port. Call it only when
-// something is about to cross the link: then it counts as effective.
-func (f *firewall) drops(port uint16) bool {
-	if f.port != port {
-		return false
-	}
-	f.cause.effect()
-	return true
-}
-
-func (p *player) setFirewall(st scenario.Step) error {
-	port, ok := map[string]uint16{"gossip": portWAN, "requests": portServer, "nothing": 0}[st.Named["drops"]]
-	if !ok || p.datacenterNamed(st.Args[0]) == 0 || p.datacenterNamed(st.Args[1]) == 0 {
-		return fmt.Errorf("it is: %s", st.Usage())
-	}
-	f := firewall{port, p.injectIf(port > 0, fault.Firewall)}
-	return p.eachLink(st, func(l *link) error { l.firewall = f; return nil })
 }

@@ -1,6 +1,10 @@
 package world
 
 import (
+	"fmt"
+	"slices"
+	"time"
+
 	"praetor/sim/fault"
 	"praetor/sim/scenario"
 )
@@ -63,84 +67,44 @@ func (w *world) injectIf(on bool, f fault.Kind) *injection {
 	return d
 }
 
-// cut severs the links between two sets of hosts.
-func (p *player) cut(st scenario.Step) error {
-	kind := fault.Cut
-	switch {
-	case st.Named["oneway"] == "1":
-		kind = fault.OneWay
-	case p.datacenterNamed(st.Args[0]) > 0 && p.datacenterNamed(st.Args[1]) > 0:
-		kind = fault.Apart
-	}
-	d := p.inject(kind)
-	return p.eachLink(st, func(l *link) error { l.sever(d); return nil })
+// topology says how far the three sites are from each other. Hosts are assigned
+// to the sites in turn.
+type topology struct {
+	name  string
+	sites [3]time.Duration // one way, between sites 1 and 2, 2 and 3, 3 and 1
 }
 
-// isolate severs the links between some hosts and all others.
-func (p *player) isolate(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
-	if err != nil {
-		return err
-	}
-	d := p.inject(fault.Isolate)
-	inside := map[*host]bool{}
-	for _, h := range hs {
-		inside[h] = true
-	}
-	for _, a := range p.hosts {
-		for _, b := range p.hosts {
-			if inside[a] != inside[b] {
-				a.link(b).sever(d)
-			}
-		}
-	}
-	return nil
+var topologies = []topology{
+	{name: "lan"},
+	{name: "zones", sites: [3]time.Duration{time.Millisecond, 1500 * time.Microsecond, 800 * time.Microsecond}},
+	{name: "wan", sites: [3]time.Duration{15 * time.Millisecond, 30 * time.Millisecond, 40 * time.Millisecond}},
 }
 
-// heal ends the cuts between two sets of hosts, those around one, or all cuts.
-func (p *player) heal(st scenario.Step) error {
-	if len(st.Args) == 0 {
-		p.healed++
-		for _, a := range p.hosts {
-			for _, b := range p.hosts {
-				a.link(b).set(nil)
-			}
-		}
-		return nil
+// site returns the number of the host's site, from 0.
+func (h *host) site() int { return h.num % 3 }
+
+// between returns the delay that the distance of two hosts adds, one way.
+func (t topology) between(a, b *host) time.Duration {
+	switch i, j := a.site(), b.site(); {
+	case i == j:
+		return 0
+	case (i+1)%3 == j:
+		return t.sites[i]
+	default:
+		return t.sites[j]
 	}
-	if len(st.Args) == 1 {
-		hs, err := p.hostsOf(st.Args[0])
-		p.around(hs, (*link).set, nil)
-		return err
-	}
-	return p.eachLink(st, func(l *link) error { l.set(nil); return nil })
 }
 
-// eachLink calls do for the links from the first hosts to the second, and
-// unless the step says -> or oneway=1 also for the links back.
-func (p *player) eachLink(st scenario.Step, do func(*link) error) error {
-	word := st.Args[len(st.Args)-1]
-	from, err := p.hostsOf(st.Args[0])
-	if err != nil {
-		return err
+func (p *player) setTopology(st scenario.Step) error {
+	i := slices.IndexFunc(topologies, func(t topology) bool { return t.name == st.Args[0] })
+	if i < 0 {
+		return fmt.Errorf("it is: %s", st.Usage())
 	}
-	to, err := p.hostsOf(word)
-	if err != nil {
-		return err
-	}
-	for _, a := range from {
-		for _, b := range to {
-			if a == b {
-				continue
-			}
-			if err := do(a.link(b)); err != nil {
-				return err
-			}
-			if st.Named["oneway"] == "1" {
-				continue
-			}
-			if err := do(b.link(a)); err != nil {
-				return err
+	p.net.topology = topologies[i]
+	for _, h := range p.hosts {
+		for _, l := range h.links {
+			if l != nil {
+				l.distance = p.net.topology.between(l.from, l.to)
 			}
 		}
 	}

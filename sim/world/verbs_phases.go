@@ -10,8 +10,6 @@ import (
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/sim/check"
-	"praetor/sim/disk"
-	"praetor/sim/fault"
 	"praetor/sim/history"
 	"praetor/sim/scenario"
 )
@@ -87,29 +85,6 @@ func (p *player) callOff() {
 		t.off = true
 	}
 	p.triggers = nil
-}
-
-// mend ends the faults of a host, and starts its agent.
-func (h *host) mend() {
-	h.faults.leaves, h.faults.spoils = disk.Anything, nil
-	h.faults.sync, h.faults.dooms, h.faults.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
-	h.storage.sync, h.storage.jitter, h.storage.slow = goodSync, goodJitter, nil
-	h.skew, h.program, h.key = skew{}, program{}, gossipKey{}
-	h.resume()
-	h.slowDown(0, nil)
-	h.restarts = true
-	h.boot()
-}
-
-// mend ends the faults of a link.
-func (l *link) mend() {
-	own := lan
-	if l.leavesDatacenter() {
-		own = wide
-	}
-	l.clog, l.firewall = clog{}, firewall{}
-	l.own = &own
-	l.set(nil)
 }
 
 func (p *player) recovering(word string) ([]*host, error) {

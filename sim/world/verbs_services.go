@@ -12,7 +12,6 @@ import (
 	"praetor/internal/server"
 	"praetor/internal/state"
 	"praetor/sim/check"
-	"praetor/sim/fault"
 	"praetor/sim/internal/workload"
 	"praetor/sim/kernel"
 	"praetor/sim/scenario"
@@ -275,40 +274,6 @@ func (p *player) agentSpec(st scenario.Step) (s spec, err error) {
 	s.client = true
 	s.joins, err = p.hostsOf(word)
 	return s, err
-}
-
-// flap cuts hosts off and heals them, in turn, for so long.
-func (p *player) flap(st scenario.Step) error {
-	hs, err := p.hostsOf(st.Args[0])
-	if err != nil {
-		return err
-	}
-	every, err := st.Duration("every", 3*time.Second)
-	if err != nil || every <= 0 {
-		return fmt.Errorf("every=%s: not a time", st.Named["every"])
-	}
-	long, err := st.Duration("for", time.Minute)
-	if err != nil {
-		return err
-	}
-	d := p.inject(fault.Isolate)
-	for t := time.Duration(0); t < long; t += 2 * every {
-		p.after(t, func() { p.around(hs, (*link).sever, d) })
-		p.after(min(t+every, long), func() { p.around(hs, (*link).set, nil) })
-	}
-	return nil
-}
-
-// around does something to all links between some hosts and the others.
-func (p *player) around(hs []*host, do func(*link, *injection), d *injection) {
-	for _, a := range hs {
-		for _, b := range p.hosts {
-			if !slices.Contains(hs, b) {
-				do(a.link(b), d)
-				do(b.link(a), d)
-			}
-		}
-	}
 }
 
 // fire fires a user event at an agent: at the one that the step names, or at one

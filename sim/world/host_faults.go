@@ -1,0 +1,285 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"praetor/internal/server"
+	"praetor/raft"
+	"praetor/sim/disk"
+	"praetor/sim/fault"
+	"praetor/sim/scenario"
+)
+
+// This file holds the steps that inject faults into machines and their agents. To
+// add one, give it a row in hostActions and a field in hostFaults.
+
+// hostActions maps the verbs of host faults to their actions.
+var hostActions = map[string]func(*player, scenario.Step) error{
+	"crash":   eachHost(fault.Crash, wasUp((*host).crash)),
+	"kill":    eachHost(fault.Kill, wasUp(func(h *host) { h.kill("killed") })),
+	"restart": eachHost(fault.Restart, (*host).restart),
+	"bounce":  eachHost(fault.Bounce, (*host).bounce),
+	"pause":   (*player).pause,
+	"resume":  (*player).resume,
+	"cpu":     (*player).setCPU,
+	"clock":   (*player).setClock,
+	"timing":  (*player).setTiming,
+	"binary":  (*player).setProgram,
+	"rekey":   (*player).setGossipKey,
+	"move":    (*player).move,
+	"replace": eachHost(fault.Replace, (*host).replace),
+
+	"disk":   (*player).setDisk,
+	"wipe":   (*player).wipe,
+	"backup": (*player).backup,
+	"rewind": eachHost(fault.Rewind, (*host).rewind),
+	"rot":    (*player).rotDisk,
+	"doom":   (*player).doom,
+}
+
+// hostFaults holds faults that outlive the agent's process. The zero value is a
+// healthy host, and the "recover" step restores it.
+type hostFaults struct {
+	program program
+	key     gossipKey
+	skew    skew // of its clock
+}
+
+// mend ends the faults of a host, and starts its agent.
+func (h *host) mend() {
+	h.faults.leaves, h.faults.spoils = disk.Anything, nil
+	h.faults.sync, h.faults.dooms, h.faults.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
+	h.storage.sync, h.storage.jitter, h.storage.slow = goodSync, goodJitter, nil
+	h.hostFaults = hostFaults{}
+	h.resume()
+	h.slowDown(0, nil)
+	h.restarts = true
+	h.boot()
+}
+
+func (p *player) pause(st scenario.Step) error {
+	hs, err := p.hostsOf(st.Args[0])
+	if err != nil {
+		return err
+	}
+	how, err := st.Duration("for", 0)
+	kind, clock := fault.Pause, st.Named["clock"]
+	switch clock {
+	case "":
+	case "stands", "set":
+		kind = fault.Suspend
+	default:
+		return fmt.Errorf("it is: %s", st.Usage())
+	}
+	for _, h := range hs {
+		d := p.inject(kind)
+		d.fire()
+		h.pause(d, how)
+		if kind == fault.Suspend {
+			h.suspend(clock == "set")
+		}
+	}
+	return err
+}
+
+func (p *player) resume(st scenario.Step) error {
+	hs, err := p.hostsOf(st.Args[0])
+	for _, h := range hs {
+		h.resume()
+	}
+	return err
+}
+
+func (p *player) setCPU(st scenario.Step) error {
+	hs, err := p.hostsOf(st.Args[0])
+	if err != nil {
+		return err
+	}
+	cost, err := st.Duration("cost", -1)
+	if err != nil || cost < 0 || cost > time.Second {
+		return fmt.Errorf("cost=%s: not a duration up to a second", st.Named["cost"])
+	}
+	for _, h := range hs {
+		h.slowDown(cost, p.injectIf(cost > 0, fault.SlowCPU))
+	}
+	return nil
+}
+
+// bounce kills the agent and starts it at once.
+func (h *host) bounce() bool {
+	if h.proc == nil {
+		return false
+	}
+	h.kill("bounced")
+	return h.restart()
+}
+
+func (p *player) move(st scenario.Step) error {
+	hs, err := p.hostsOf(st.Args[0])
+	d := p.inject(fault.Move)
+	for _, h := range hs {
+		if h.move(d) {
+			d.fire()
+		}
+	}
+	if err == nil && !d.fired {
+		p.didNothing(st, hs)
+	}
+	return err
+}
+
+// replace gives a host whose agent is down an empty disk and a new ID. With its
+// old ID, the server would break the promises that it made before, such as its
+// votes, and Raft does not tolerate that.
+func (h *host) replace() bool {
+	if !h.wipe() {
+		return false
+	}
+	h.renamed++
+	h.id = raft.NodeID(fmt.Sprintf("%s-%d", h.name, h.renamed))
+	h.spec.expect = 0
+	return true
+}
+
+// backup keeps a copy of disks.
+func (p *player) backup(st scenario.Step) error {
+	hs, err := p.hostsOf(st.Args[0])
+	for _, h := range hs {
+		h.backup = h.disk.Copy()
+	}
+	return err
+}
+
+// wipe empties the disks of servers that are down. A server that returns with its
+// old ID has forgotten its promises. The cluster survives that as long as a
+// majority remembers theirs. In a random scenario others may have forgotten as
+// well, so "if=out" wipes only servers that were removed from the cluster.
+func (p *player) wipe(st scenario.Step) error {
+	hs, err := p.hostsOf(st.Args[0])
+	d := p.inject(fault.Wipe)
+	for _, h := range hs {
+		if st.Named["if"] == "out" && !(h.removedWhileDown && h.forgettable()) {
+			continue
+		}
+		d.fire()
+		if h.wipe() {
+			d.effect()
+		}
+	}
+	if err == nil && !d.shown {
+		p.didNothing(st, hs)
+	}
+	return err
+}
+
+// forgettable reports whether a removed server can lose its disk without harm:
+// its vote must not decide an election. That is so if each other server either
+// knows of the removal, or is behind by that one change only. Then a majority of
+// the old n voters and a majority of the other n-1 have a server in common that
+// still remembers its votes.
+//
+// With a configuration that is older still, they need not have one. Random seed
+// 1017158 showed it: two servers of the first three elected a second leader. One
+// had an empty disk, and the other had been removed long before.
+func (h *host) forgettable() bool {
+	var newest server.Status
+	others := slices.DeleteFunc(slices.Clone(h.world.hosts), func(o *host) bool {
+		return o == h || o.group != h.group || o.left || o.spec.client
+	})
+	for _, o := range others {
+		st := o.status()
+		if o.proc == nil || st == nil {
+			return false // what its disk holds is not known here
+		}
+		if st.ConfigIndex > newest.ConfigIndex {
+			newest = *st
+		}
+	}
+	for _, o := range others {
+		c := o.status().Config
+		if !c.IsVoter(h.id) {
+			continue
+		}
+		c.Voters = slices.DeleteFunc(slices.Clone(c.Voters), func(v raft.Peer) bool { return v.ID == h.id })
+		if !sameVoters(c, newest.Config) {
+			return false
+		}
+	}
+	return true
+}
+
+func sameVoters(a, b raft.Configuration) bool {
+	return len(a.Voters) == len(b.Voters) && !slices.ContainsFunc(a.Voters, func(v raft.Peer) bool { return !b.IsVoter(v.ID) })
+}
+
+func (p *player) setProgram(st scenario.Step) error {
+	hs, err := p.hostsOf(st.Args[0])
+	if err != nil {
+		return err
+	}
+	speech, ok := map[string]speech{"older": older, "newer": newer, "same": present}[st.Named["speaks"]]
+	if !ok {
+		return fmt.Errorf("it is: %s", st.Usage())
+	}
+	kind := fault.OldProgram
+	if speech == newer {
+		kind = fault.NewProgram
+	}
+	d := p.injectIf(speech != present, kind)
+	p.noteTroubles()
+	for _, h := range hs {
+		h.program = program{speech, d}
+	}
+	return nil
+}
+
+// setClock changes clocks. Drift and offset take effect when the agent starts the
+// next time; a jump takes effect at once.
+func (p *player) setClock(st scenario.Step) error {
+	hs, err := p.hostsOf(st.Args[0])
+	if err != nil {
+		return err
+	}
+	offset, err := st.Duration("offset", 0)
+	if err != nil {
+		return err
+	}
+	jump, err := st.Duration("jump", 0)
+	if err != nil || jump < 0 {
+		return fmt.Errorf("jump=%s: a monotonic clock goes ahead only", st.Named["jump"])
+	}
+	drift, drifts := st.Named["drift"]
+	n, err := strconv.ParseInt(drift, 10, 64)
+	if drifts && (err != nil || n < -fault.Million/2 || n > fault.Million) {
+		return fmt.Errorf("drift=%q: not a number of millionths", drift)
+	}
+	for _, h := range hs {
+		if drifts {
+			h.skew.drift, h.skew.drifted = fault.PPM(n), p.inject(fault.Drift)
+		}
+		if offset != 0 {
+			h.skew.offset, h.skew.shifted = offset, p.inject(fault.Offset)
+		}
+		if jump > 0 {
+			h.jump(jump, p.inject(fault.Jump))
+		}
+	}
+	return nil
+}
+
+// jump moves the clock of a running agent forward.
+func (h *host) jump(by time.Duration, d *injection) {
+	if h.proc == nil {
+		return
+	}
+	d.fire()
+	h.troubledAt = h.world.now
+	before := h.proc.now()
+	h.proc.jump(by)
+	if h.proc.now() == before+by {
+		d.effect()
+	}
+}
