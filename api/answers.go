@@ -15,18 +15,18 @@ func nodeShape(row *catalog.Node) Node {
 }
 
 func serviceShape(row *catalog.Service) Service {
-	meta, mesh := apitypes.FromMeta(row.Meta)
+	meta, extra := apitypes.FromMeta(row.Meta)
 	return Service{
 		Kind: row.Kind, ID: row.ID, Service: row.Service, Tags: orEmpty(row.Tags), Address: row.Address,
 		TaggedAddresses: row.TaggedAddresses, Meta: orEmptyMap(meta), Port: row.Port, Weights: row.Weights,
-		EnableTagOverride: row.EnableTagOverride, KeptFields: withObjects(mesh),
+		EnableTagOverride: row.EnableTagOverride, KeptFields: withObjects(extra),
 		CreateIndex: row.CreateIndex, ModifyIndex: row.ModifyIndex,
 	}
 }
 
 func catalogServiceShape(i catalog.Instance) CatalogService {
 	n, s := i.Node, i.Service
-	meta, mesh := apitypes.FromMeta(s.Meta)
+	meta, extra := apitypes.FromMeta(s.Meta)
 	return CatalogService{
 		ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
 		TaggedAddresses: orEmptyMap(n.TaggedAddresses), NodeMeta: orEmptyMap(n.Meta),
@@ -34,16 +34,16 @@ func catalogServiceShape(i catalog.Instance) CatalogService {
 		ServiceAddress: s.Address, ServiceTaggedAddresses: s.TaggedAddresses,
 		ServiceWeights: s.Weights, ServiceMeta: orEmptyMap(meta), ServicePort: s.Port,
 		ServiceEnableTagOverride: s.EnableTagOverride,
-		ServiceProxy:             mesh.Proxy, ServiceConnect: mesh.Connect,
-		ServiceSocketPath: mesh.SocketPath, ServiceLocality: mesh.Locality,
+		ServiceProxy:             extra.Proxy, ServiceConnect: extra.Connect,
+		ServiceSocketPath: extra.SocketPath, ServiceLocality: extra.Locality,
 		CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
 	}
 }
 
 func agentServiceShape(s *catalog.Service, datacenter string) AgentService {
-	meta, mesh := apitypes.FromMeta(s.Meta)
+	meta, extra := apitypes.FromMeta(s.Meta)
 	return AgentService{
-		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: orEmpty(s.Tags), Meta: orEmptyMap(meta), KeptFields: mesh,
+		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: orEmpty(s.Tags), Meta: orEmptyMap(meta), KeptFields: extra,
 		Port: s.Port, Address: s.Address, TaggedAddresses: s.TaggedAddresses, Weights: s.Weights,
 		EnableTagOverride: s.EnableTagOverride, Datacenter: datacenter,
 	}

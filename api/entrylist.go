@@ -64,13 +64,17 @@ func appendService(b []byte, s *catalog.Service) []byte {
 	if len(s.TaggedAddresses) > 0 {
 		b = appendMap(append(b, `,"TaggedAddresses":`...), s.TaggedAddresses, appendServiceAddress)
 	}
-	meta, mesh := apitypes.FromMeta(s.Meta)
+	meta, extra := apitypes.FromMeta(s.Meta)
 	b = appendStringMap(append(b, `,"Meta":`...), meta)
 	b = strconv.AppendInt(append(b, `,"Port":`...), int64(s.Port), 10)
 	b = strconv.AppendInt(append(b, `,"Weights":{"Passing":`...), int64(s.Weights.Passing), 10)
 	b = strconv.AppendInt(append(b, `,"Warning":`...), int64(s.Weights.Warning), 10)
 	b = strconv.AppendBool(append(b, `},"EnableTagOverride":`...), s.EnableTagOverride)
-	b = appendKept(b, mesh)
+	if len(meta) == len(s.Meta) { // no kept fields
+		b = append(b, `,"Proxy":{},"Connect":{}`...)
+	} else {
+		b = appendKept(b, extra)
+	}
 	return appendIndexes(b, s.CreateIndex, s.ModifyIndex)
 }
 

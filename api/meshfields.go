@@ -23,9 +23,10 @@ func withObjects(m apitypes.KeptFields) apitypes.KeptFields {
 	return m
 }
 
-// appendKept appends the fields that are set, each after a comma.
+// appendKept appends the kept fields that are set, each after a comma. It is the
+// slow path of appendService, for a service that has such fields.
 func appendKept(b []byte, m apitypes.KeptFields) []byte {
-	object, _ := json.Marshal(withObjects(m)) // FromMeta returns only valid JSON
+	object, _ := json.Marshal(withObjects(m)) // cannot fail: the fields were decoded from JSON
 	return append(append(b, ','), object[1:len(object)-1]...)
 }
 
@@ -33,7 +34,7 @@ func appendKept(b []byte, m apitypes.KeptFields) []byte {
 func (c *call) warnOfMesh(meta map[string]string) {
 	var names []string
 	for key := range meta {
-		if name, ok := strings.CutPrefix(key, catalog.KeptField); ok {
+		if name, ok := strings.CutPrefix(key, catalog.KeptField); ok && apitypes.IsMeshField(name) {
 			names = append(names, name)
 		}
 	}

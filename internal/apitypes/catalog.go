@@ -9,8 +9,8 @@ import (
 
 // The JSON forms of nodes, services and checks. They differ from the types of
 // the catalog where Consul leaves a field out, gives it another name, or never
-// answers null for a map or list. A test lists the forms that lack a field of a
-// service.
+// answers null for a map or list. TestServiceFieldsRoundTrip in internal/agent
+// fails if one of them lacks a service field.
 
 // Node is a node in an answer.
 type Node catalog.Node

@@ -4,15 +4,27 @@ import (
 	"bytes"
 	"encoding/json"
 	"maps"
+	"reflect"
 	"strings"
 
 	"praetor/catalog"
 )
 
-// KeptFields are the fields of a service that belong to features which are not
+// KeptFields are the service fields that Praetor stores and returns but does not
+// interpret. Each is stored as JSON in the service's metadata, under the key
+// catalog.KeptField plus its name. The log, snapshots and anti-entropy already
+// handle metadata, so a new field changes no format, and older servers preserve it.
+//
+// To add a field, declare it here with the tag `json:",omitempty"`, and follow
+// "Add a service field" in CONTRIBUTING.md.
+type KeptFields struct {
+	meshFields
+}
+
+// meshFields are the fields of a service that belong to features which are not
 // here, above all the service mesh. They have no effect, but they are data:
 // whoever registers them gets them back. A field is "" or compact JSON.
-type KeptFields struct {
+type meshFields struct {
 	Proxy      json.RawMessage `json:",omitempty"`
 	Connect    json.RawMessage `json:",omitempty"`
 	SocketPath json.RawMessage `json:",omitempty"`
@@ -20,33 +32,25 @@ type KeptFields struct {
 	Ports      json.RawMessage `json:",omitempty"`
 }
 
-// meshNames are the fields' names, in the order of an answer.
-var meshNames = []string{"Proxy", "Connect", "SocketPath", "Locality", "Ports"}
-
-// field returns the field with one of meshNames.
-func (m *KeptFields) field(name string) *json.RawMessage {
-	switch name {
-	case "Proxy":
-		return &m.Proxy
-	case "Connect":
-		return &m.Connect
-	case "SocketPath":
-		return &m.SocketPath
-	case "Locality":
-		return &m.Locality
-	}
-	return &m.Ports
+// IsMeshField reports whether the kept field with this name belongs to the service mesh.
+func IsMeshField(name string) bool {
+	_, ok := fieldsOf(reflect.TypeFor[meshFields]())[name]
+	return ok
 }
-
-// The catalog keeps these fields in the service's metadata, under keys of their
-// own. So every release can store them and pass them on.
 
 // intoMeta returns the fields that a body may have. Their values go into the
 // metadata.
 func intoMeta(meta *map[string]string) Fields {
-	f := Fields{"AI": Absent}
-	for _, name := range meshNames {
-		f[name] = &metaField{meta, catalog.KeptField + name}
+	f := metaFields[KeptFields](meta)
+	f["AI"] = Absent
+	return f
+}
+
+// metaFields returns a decoding target in meta for each field of the struct T.
+func metaFields[T any](meta *map[string]string) Fields {
+	t, f := reflect.TypeFor[T](), Fields{}
+	for name, index := range fieldsOf(t) {
+		f[name] = &metaField{meta, name, t.FieldByIndex(index).Type}
 	}
 	return f
 }
@@ -54,39 +58,65 @@ func intoMeta(meta *map[string]string) Fields {
 // metaField is where the value of one field goes.
 type metaField struct {
 	meta *map[string]string
-	key  string
+	name string
+	typ  reflect.Type
 }
 
-// UnmarshalJSON keeps a value that means something.
+// UnmarshalJSON checks the value against the field's type, and stores it unless it is empty.
 func (f *metaField) UnmarshalJSON(b []byte) error {
-	var v any
-	var compact bytes.Buffer
-	if err := json.Unmarshal(b, &v); err != nil || empty(v) {
-		return err
+	if IsMeshField(f.name) {
+		var v any
+		if err := json.Unmarshal(b, &v); err != nil || empty(v) {
+			return err
+		}
+	} else {
+		v := reflect.New(f.typ)
+		if err := decodeValue(b, v.Interface()); err != nil || v.Elem().IsZero() {
+			return err
+		}
 	}
+	var compact bytes.Buffer
 	if err := json.Compact(&compact, b); err != nil {
 		return err
 	}
 	if *f.meta == nil {
 		*f.meta = map[string]string{}
 	}
-	(*f.meta)[f.key] = strings.ToValidUTF8(compact.String(), "\ufffd")
+	(*f.meta)[catalog.KeptField+f.name] = strings.ToValidUTF8(compact.String(), "\ufffd")
 	return nil
 }
 
-// FromMeta separates the fields from the metadata.
-func FromMeta(meta map[string]string) (own map[string]string, mesh KeptFields) {
-	own = meta
-	for _, name := range meshNames {
-		value, ok := meta[catalog.KeptField+name]
-		if !ok || !json.Valid([]byte(value)) {
+// FromMeta splits stored metadata into the user's own pairs and the kept fields.
+// A pair whose name is unknown or whose value has the wrong type stays in own.
+// FromMeta does not modify meta, and allocates only if it finds a kept field.
+func FromMeta(meta map[string]string) (own map[string]string, kept KeptFields) {
+	return splitMeta[KeptFields](meta)
+}
+
+// splitMeta is FromMeta for the fields of any struct T.
+func splitMeta[T any](meta map[string]string) (own map[string]string, kept T) {
+	var found *T
+	for key, value := range meta {
+		name, ok := strings.CutPrefix(key, catalog.KeptField)
+		if !ok {
 			continue
 		}
-		if len(own) == len(meta) {
-			own = maps.Clone(meta) // others read it
+		index, ok := fieldsOf(reflect.TypeFor[T]())[name]
+		if !ok {
+			continue
 		}
-		delete(own, catalog.KeptField+name)
-		*mesh.field(name) = json.RawMessage(value)
+		if found == nil {
+			found, own = new(T), maps.Clone(meta)
+		}
+		field := reflect.ValueOf(found).Elem().FieldByIndex(index)
+		if json.Unmarshal([]byte(value), field.Addr().Interface()) != nil {
+			field.SetZero()
+			continue
+		}
+		delete(own, key)
 	}
-	return own, mesh
+	if found == nil {
+		return meta, kept
+	}
+	return own, *found
 }
