@@ -7,6 +7,31 @@ import (
 	"praetor/internal/lib/wire"
 )
 
+// Op is what a Command does.
+type Op uint8
+
+const (
+	OpRegister    Op = iota // add or change what is in Registration
+	OpDeregister            // remove what Deregistration names
+	OpReap                  // forget what was removed up to index UpTo
+	OpLocate                // store Coordinates of registered nodes
+	OpCreateQuery           // store Query as a new query
+	OpUpdateQuery           // replace the query that has the ID of Query
+	OpDeleteQuery           // remove the query with the ID QueryID
+)
+
+// Command is one change of the catalog, as an entry of the replicated log. Only
+// the fields for its Op are used.
+type Command struct {
+	Op             Op
+	Registration   Registration
+	Deregistration Deregistration
+	UpTo           uint64
+	Coordinates    []Coordinate
+	Query          *Query
+	QueryID        string
+}
+
 // The first byte of an encoded command is its version. A server refuses
 // versions that it does not know, because replicas that guess could differ. A
 // registration has the second version only if it contains something that the

@@ -46,7 +46,8 @@ type ServiceAddress struct {
 	Port    int
 }
 
-// Service is one instance of a service on a node.
+// Service is one instance of a service on a node. A new field that Praetor only
+// stores and returns belongs in KeptFields in internal/apitypes, not here.
 type Service struct {
 	Kind              string // stored but not interpreted; "" for a typical service
 	ID                string // unique on its node
@@ -97,31 +98,6 @@ type Deregistration struct {
 	Node      string
 	ServiceID string
 	CheckID   string
-}
-
-// Op is what a Command does.
-type Op uint8
-
-const (
-	OpRegister    Op = iota // add or change what is in Registration
-	OpDeregister            // remove what Deregistration names
-	OpReap                  // forget what was removed up to index UpTo
-	OpLocate                // store Coordinates of registered nodes
-	OpCreateQuery           // store Query as a new query
-	OpUpdateQuery           // replace the query that has the ID of Query
-	OpDeleteQuery           // remove the query with the ID QueryID
-)
-
-// Command is one change of the catalog, as an entry of the replicated log. Only
-// the fields for its Op are used.
-type Command struct {
-	Op             Op
-	Registration   Registration
-	Deregistration Deregistration
-	UpTo           uint64
-	Coordinates    []Coordinate
-	Query          *Query
-	QueryID        string
 }
 
 // Instance is a service instance together with its node and all checks that
