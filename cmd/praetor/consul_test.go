@@ -7,13 +7,11 @@ import (
 )
 
 // TestASnapshotOfConsulsIsRestored moves the state of a real Consul here, as its
-// users do. The snapshots lie beside the project.
+// users do.
 func TestASnapshotOfConsulsIsRestored(t *testing.T) {
-	const name = "../../../shared/consul-snapshots/small.snap"
+	t.Parallel()
+	const name = "../../internal/consulsnap/testdata/small.snap"
 	archive, err := os.ReadFile(name)
-	if os.IsNotExist(err) {
-		t.Skip("there is no snapshot of Consul's here")
-	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,9 +1,6 @@
 package consulsnap
 
 import (
-	"encoding/json"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -22,9 +19,8 @@ func TestTokensAreThoseThatConsulListed(t *testing.T) {
 		Tokens []*acl.Token `json:"acl_tokens"`
 		Roles  []*acl.Role  `json:"acl_roles"`
 	}
-	text, _ := os.ReadFile(filepath.Join(samples, "acl.json"))
-	if err := json.Unmarshal(text, &want); err != nil || len(want.Tokens) == 0 {
-		t.Fatalf("the sample has no tokens: %v", err)
+	if decodeResponses(t, "acl", &want); len(want.Tokens) == 0 {
+		t.Fatal("the sample has no tokens")
 	}
 	same := cmp.Options{cmpopts.IgnoreTypes(acl.Stamp{}), cmpopts.IgnoreUnexported(acl.Grants{}), cmpopts.EquateEmpty()}
 	for _, token := range want.Tokens {

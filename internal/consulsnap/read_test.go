@@ -2,8 +2,8 @@ package consulsnap
 
 import (
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,8 +19,8 @@ import (
 )
 
 // samples are snapshots of a real Consul, and what its HTTP API said of the same
-// state. They lie beside the project; without them the tests have nothing to read.
-const samples = "../../../shared/consul-snapshots"
+// state. testdata/README.md describes how they were made.
+const samples = "testdata"
 
 // answers are what Consul's HTTP API said.
 type answers struct {
@@ -40,9 +40,6 @@ type check struct {
 func sample(t testing.TB, name string) ([]byte, answers) {
 	t.Helper()
 	file, err := os.Open(filepath.Join(samples, name+".snap"))
-	if errors.Is(err, os.ErrNotExist) {
-		t.Skip("there are no samples of Consul's snapshots here")
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,15 +48,26 @@ func sample(t testing.TB, name string) ([]byte, answers) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile(filepath.Join(samples, name+".json"))
+	var a answers
+	decodeResponses(t, name, &a)
+	return state, a
+}
+
+// decodeResponses decodes the recorded API responses of a sample into v.
+func decodeResponses(t testing.TB, name string, v any) {
+	t.Helper()
+	file, err := os.Open(filepath.Join(samples, name+".json.gz"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var a answers
-	if err := json.Unmarshal(text, &a); err != nil {
+	defer file.Close()
+	r, err := gzip.NewReader(file)
+	if err == nil {
+		err = json.NewDecoder(r).Decode(v)
+	}
+	if err != nil {
 		t.Fatal(err)
 	}
-	return state, a
 }
 
 func TestSamplesAreTakenOver(t *testing.T) {
