@@ -60,11 +60,12 @@ func agentAt(t *testing.T, ip, name string, args ...string) *process {
 const mayDoAll = `{"Policies": [{"Name": "global-management"}]}`
 
 func TestASecureClusterFromAnEmptyDisk(t *testing.T) {
+	t.Parallel()
 	ips := ownAddrs(t, 4)
 	common := []string{"-secure", "-encrypt=AAECAwQFBgcICQoLDA0ODw==", "-log-level=debug", "-retry-join=" + ips[0], "-retry-join=" + ips[1], `-hcl=acl { token_ttl = "1s" }`}
 	var servers []*process
 	for i, ip := range ips[:3] {
-		servers = append(servers, agentAt(t, ip, fmt.Sprint("s", i), append(common, "-server", "-bootstrap-expect=3")...))
+		servers = append(servers, agentAt(t, ip, fmt.Sprint("s", i), append(common, "-server", "-bootstrap-expect=3", slowElections)...))
 	}
 	client, s := agentAt(t, ips[3], "web1", append(common, `-hcl=enable_debug = true`)...).ready(), servers[0].ready()
 	root, file := "", filepath.Join(s.option("data-dir"), "management.token")
@@ -150,6 +151,8 @@ func keptSecret(t *testing.T, text string, agents []*process, secrets ...string)
 }
 
 func TestAnOpenClusterIsClosedWithoutAStop(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "restarts each server in turn")
 	servers := datacenter(t, "dc1", "")
 	secret, written := "", 0
 	roll := func(policy string) {
@@ -190,6 +193,7 @@ func TestAnOpenClusterIsClosedWithoutAStop(t *testing.T) {
 }
 
 func TestTokensInSeveralDatacenters(t *testing.T) {
+	t.Parallel()
 	ips := ownAddrs(t, 3)
 	server := func(i int, acl string) *process {
 		return agentAt(t, ips[i], "s", "-server", "-bootstrap", fmt.Sprint("-dc=dc", i+1), "-retry-join-wan="+ips[0],

@@ -13,6 +13,7 @@ import (
 )
 
 func TestTheWatchesOfAConfigurationRun(t *testing.T) {
+	t.Parallel()
 	got := make(chan string, 10)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)

@@ -14,6 +14,7 @@ import (
 
 // Scripts and the consul command read these from a server that is alone.
 func TestALoneServerAnswersAsConsulDoes(t *testing.T) {
+	t.Parallel()
 	ip := ownAddrs(t, 1)[0]
 	p := start(t, ip, "-dev", "-node=n1", "-bind="+ip, "-client="+ip).ready()
 	p.must(200, "PUT", "/v1/agent/check/register", `{"Name": "twin", "AliasNode": "n1"}`)
@@ -43,6 +44,7 @@ func TestALoneServerAnswersAsConsulDoes(t *testing.T) {
 }
 
 func TestDebugRecordsEveryPart(t *testing.T) {
+	t.Parallel()
 	ip, dir := ownAddrs(t, 1)[0], filepath.Join(t.TempDir(), "out")
 	start(t, ip, "-dev", "-bind="+ip, "-client="+ip, "-hcl=enable_debug = true").ready()
 	if _, stderr, code := cli(t, "debug", "-http-addr="+ip, "-duration=1s", "-archive=false", "-output="+dir); code != 0 || stderr != "" {

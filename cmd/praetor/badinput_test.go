@@ -26,6 +26,7 @@ func dev(t *testing.T, more ...string) *process {
 }
 
 func TestBadRequests(t *testing.T) {
+	t.Parallel()
 	p := dev(t)
 	p.must(200, "PUT", "/v1/kv/there", "x")
 	before := p.must(200, "GET", "/v1/kv/there", "").header.Get("X-Consul-Index")
@@ -73,6 +74,7 @@ func TestBadRequests(t *testing.T) {
 
 // TestRefusesToStart collects what keeps an agent from starting.
 func TestRefusesToStart(t *testing.T) {
+	t.Parallel()
 	p := dev(t)
 	file := func(body string) string {
 		return filepath.Join(conf(t, map[string]string{"c.json": body}), "c.json")
@@ -115,6 +117,7 @@ func TestRefusesToStart(t *testing.T) {
 }
 
 func TestCommandWithNoAgentToTalkTo(t *testing.T) {
+	t.Parallel()
 	ip := ownAddrs(t, 1)[0]
 	for _, args := range [][]string{{"members"}, {"kv", "get", "a"}, {"info"}, {"catalog", "nodes"}, {"join", "127.0.0.1"}, {"leave"}} {
 		at := 1
@@ -132,6 +135,7 @@ func TestCommandWithNoAgentToTalkTo(t *testing.T) {
 // TestGarbageOnEveryPort sends random bytes to all ports of its own agent,
 // which must then still work.
 func TestGarbageOnEveryPort(t *testing.T) {
+	t.Parallel()
 	p := dev(t)
 	p.must(200, "PUT", "/v1/kv/a", "b")
 	garbage := func(n int) []byte { b := make([]byte, n); rand.Read(b); return b }
@@ -173,6 +177,7 @@ func TestGarbageOnEveryPort(t *testing.T) {
 }
 
 func TestValidate(t *testing.T) {
+	t.Parallel()
 	good := conf(t, confOf2014)
 	if out, stderr, code := cli(t, "validate", good); code != 0 {
 		t.Errorf("validate %v: exit %d\n%s%s", confOf2014, code, out, stderr)
@@ -184,6 +189,7 @@ func TestValidate(t *testing.T) {
 }
 
 func TestHelpTeaches(t *testing.T) {
+	t.Parallel()
 	out, _, code := cli(t, "-h")
 	if code != 0 {
 		t.Errorf("praetor -h: exit %d", code)
@@ -206,6 +212,7 @@ func TestHelpTeaches(t *testing.T) {
 // TestFullDisk fills a small file system with the log, if this process is
 // allowed to make one.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	dir := smallDisk(t, "40m")
 	ip := ownAddrs(t, 1)[0]
 	p := start(t, ip, "-server", "-bootstrap", "-node=full", "-bind="+ip, "-client="+ip, "-data-dir="+dir).ready()
@@ -238,6 +245,7 @@ func TestFullDisk(t *testing.T) {
 // An agent may replace a dead machine with the same name, which counts as
 // failed only later. So it must say that the name is taken, and try again.
 func TestAgentWhoseNameIsTakenTriesAgain(t *testing.T) {
+	t.Parallel()
 	holder := alone(t, "-node=holder")
 	ip := ownAddrs(t, 1)[0]
 	p := start(t, ip, "-node=holder", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+holder.ip, "-retry-interval=1s")

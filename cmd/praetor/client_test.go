@@ -22,6 +22,8 @@ func clientOf(t *testing.T, join string, more ...string) *process {
 // TestClientSwitchesToAnotherServer kills each server in turn, so that it also
 // kills the one to which the client is connected.
 func TestClientSwitchesToAnotherServer(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "kills each server in turn")
 	ps := cluster(t, 3)
 	client := clientOf(t, ps[0].ip).ready()
 	for i, p := range ps {
@@ -56,6 +58,7 @@ func TestClientSwitchesToAnotherServer(t *testing.T) {
 // The client must not use the other cluster, because it would read and write
 // the wrong keys.
 func TestClientStaysWithItsCluster(t *testing.T) {
+	t.Parallel()
 	ips := ownAddrs(t, 2)
 	var own, other *process
 	for i, p := range []**process{&own, &other} {
@@ -95,6 +98,7 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 }
 
 func TestClientWithoutServersLeavesAtOnce(t *testing.T) {
+	t.Parallel()
 	ip := ownAddrs(t, 1)[0]
 	p := start(t, ip, "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())
 	eventually(t, func() string {
@@ -110,6 +114,7 @@ func TestClientWithoutServersLeavesAtOnce(t *testing.T) {
 }
 
 func TestAgentOfAnotherDatacenterIsNoMember(t *testing.T) {
+	t.Parallel()
 	server := dev(t)
 	alien := clientOf(t, server.ip, "-dc=mars")
 	eventually(t, func() string {
@@ -124,6 +129,7 @@ func TestAgentOfAnotherDatacenterIsNoMember(t *testing.T) {
 }
 
 func TestServerKeepsTheIDOfItsLog(t *testing.T) {
+	t.Parallel()
 	p, dir := lone(t)
 	file := filepath.Join(dir, "node-id")
 	id, err := os.ReadFile(file)

@@ -8,6 +8,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"praetor/api"
+	"praetor/internal/dev/testdepth"
 )
 
 // cluster starts n servers that find each other through gossip.
@@ -21,6 +24,9 @@ func clusterOf(t testing.TB, program string, n int, more ...string) []*process {
 	t.Helper()
 	ips := ownAddrs(t, n)
 	ps := make([]*process, n)
+	if !electionsExpected(t) {
+		more = append([]string{slowElections}, more...)
+	}
 	for i, ip := range ips {
 		args := []string{"-server", fmt.Sprintf("-bootstrap-expect=%d", n), "-node=" + fmt.Sprintf("s%d", i+1),
 			"-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ips[0], "-retry-join=" + ips[1]}
@@ -82,11 +88,13 @@ func startWriter(ps []*process) *writer {
 func (w *writer) run() {
 	defer w.done.Done()
 	at := 0
+	pace := time.NewTicker(testdepth.Pick(0, 20*time.Millisecond, 2*time.Millisecond)) // leaves CPU for other tests
+	defer pace.Stop()
 	for {
 		select {
 		case <-w.stop:
 			return
-		default:
+		case <-pace.C:
 		}
 		a, err := w.ps[at].do("PUT", fmt.Sprintf("/v1/kv/w/%06d", w.next), fmt.Sprint(w.next))
 		if err != nil || a.status != 200 {
@@ -144,20 +152,18 @@ func median(ds []time.Duration) time.Duration {
 	return ds[len(ds)/2].Round(time.Millisecond)
 }
 
-func rounds(n int) int {
-	if testing.Short() {
-		return 3
-	}
-	return n
-}
+// rounds returns how often to repeat a fault, by test depth.
+func rounds(normal, full int) int { return testdepth.Pick(normal, normal, full) }
 
 // TestLeaderKilledTwentyTimes kills the leader with -9 and restarts it, again
 // and again, while a client writes. No acknowledged write may be lost.
 func TestLeaderKilledTwentyTimes(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "kills the leader")
 	ps := cluster(t, 3)
 	w := startWriter(ps)
 	var gaps []time.Duration
-	for range rounds(20) {
+	for range rounds(2, 20) {
 		w.more(t, 20)
 		leader := leaderOf(t, ps)
 		at := time.Now()
@@ -172,10 +178,12 @@ func TestLeaderKilledTwentyTimes(t *testing.T) {
 
 // TestAllServersKilledAtOnce is the same, but no server is left to take over.
 func TestAllServersKilledAtOnce(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "kills every server")
 	ps := cluster(t, 3)
 	w := startWriter(ps)
 	var gaps []time.Duration
-	for range rounds(5) {
+	for range rounds(1, 5) {
 		w.more(t, 20)
 		for _, p := range ps {
 			p.signal(9)
@@ -196,12 +204,19 @@ func TestAllServersKilledAtOnce(t *testing.T) {
 // TestFollowerAwayForManyWritesCatchesUp keeps a follower down for so many
 // writes that it needs a snapshot.
 func TestFollowerAwayForManyWritesCatchesUp(t *testing.T) {
-	ps := cluster(t, 3)
+	t.Parallel()
+	writes, limits := 300, "-hcl=raft_snapshot_threshold = 200, raft_trailing_logs = 10"
+	if testdepth.Full() {
+		writes, limits = 20_000, "-hcl=raft_snapshot_threshold = 16384" // the default
+	}
+	ps := cluster(t, 3, limits, `-hcl=raft_snapshot_interval = "1ms"`)
 	leader := leaderOf(t, ps)
 	away := except(ps, leader)[0]
 	away.kill()
-	const writes = 20_000 // server.DefaultSnapshotEntries is 16,384
+	// The leader keeps its log for a follower that it has heard from recently.
+	leader.lists("", api.MemberFailed, away.option("node"))
 	fill(t, leader, writes)
+	leader.says("compacts up to")
 	away.run()
 	at := time.Now()
 	eventually(t, func() string {
@@ -211,6 +226,7 @@ func TestFollowerAwayForManyWritesCatchesUp(t *testing.T) {
 		}
 		return ""
 	})
+	away.says("restores snapshot")
 	t.Logf("caught up with %d writes %v after its start", writes, time.Since(at).Round(time.Millisecond))
 }
 
@@ -245,6 +261,8 @@ func fill(t *testing.T, p *process, n int) {
 // tutorials. After a power failure it has a new disk, and starts before the
 // other servers, which have the data. It must not form a new cluster.
 func TestFirstServerComesBackEmpty(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "kills every server")
 	ips := ownAddrs(t, 3)
 	args := func(i int, dir string, more ...string) []string {
 		return append(more, "-server", "-node="+ips[i], "-bind="+ips[i], "-client="+ips[i], "-data-dir="+dir, "-retry-join="+ips[(i+1)%3], "-retry-interval=1s")

@@ -78,6 +78,7 @@ var keyName = regexp.MustCompile(`k\d\d`)
 // TestServerWithATornTailStarts changes the end of the newest segment as a
 // crash, or a curious user, could.
 func TestServerWithATornTailStarts(t *testing.T) {
+	t.Parallel()
 	p, dir := lone(t)
 	_, whole := segment(t, dir)
 	from, end := lastRecord(whole)
@@ -123,6 +124,7 @@ func TestServerWithATornTailStarts(t *testing.T) {
 }
 
 func TestServerWithADamagedLogRefusesAndSaysWhatToDo(t *testing.T) {
+	t.Parallel()
 	p, dir := lone(t)
 	_, whole := segment(t, dir)
 	_, end := lastRecord(whole)

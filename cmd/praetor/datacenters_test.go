@@ -10,6 +10,7 @@ const quickWAN = `-hcl=gossip_wan { probe_interval = "200ms" probe_timeout = "10
 
 // Two datacenters meet, part and meet again. Then one of them is gone for good.
 func TestDatacentersMeetPartAndAreForgotten(t *testing.T) {
+	t.Parallel()
 	ips := ownAddrs(t, 3)
 	args := func(i int, more ...string) []string {
 		return append([]string{"-server", "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir(), quickWAN}, more...)
@@ -17,9 +18,9 @@ func TestDatacentersMeetPartAndAreForgotten(t *testing.T) {
 	start(t, ips[0], args(0, "-bootstrap", "-node=s1")...)
 	start(t, ips[1], args(1, "-retry-join="+ips[0], "-node=s2")...)
 	far := start(t, ips[2], args(2, "-bootstrap", "-node=s4", "-datacenter=dc2", "-retry-join-wan="+ips[0])...)
-	t.Setenv("CONSUL_HTTP_ADDR", ips[1]+":8500")
+	env := []string{"CONSUL_HTTP_ADDR=" + ips[1] + ":8500"}
 	run := func(args ...string) string {
-		stdout, stderr, code := cli(t, args...)
+		stdout, stderr, code := cliWithEnv(t, env, args...)
 		if code != 0 {
 			return stderr
 		}

@@ -219,6 +219,7 @@ func TestWeightsAndBlocksOfAServiceInAFile(t *testing.T) {
 
 // The expected statuses are those of Consul 1.7.3.
 func TestZeroAndNegativeValuesOverHTTP(t *testing.T) {
+	t.Parallel()
 	p := alone(t)
 	for fields, status := range map[string]int{
 		`"Weights": {"Passing": 0, "Warning": 1}`:                                   400,

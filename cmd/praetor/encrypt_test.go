@@ -108,6 +108,7 @@ func TestOnlyTheOwnerCanReadTheStoredKey(t *testing.T) {
 // Consul's guide, one agent at a time. All agents always see each other.
 func TestEncryptionCanBeTurnedOnInARunningCluster(t *testing.T) {
 	t.Parallel()
+	expectElections(t, "restarts each server in turn")
 	key := newKey(t)
 	ps := members3(t)
 	for _, step := range []string{

@@ -45,6 +45,8 @@ func (p *process) holds(key, value string) {
 // other is down. The third server, which does not have the write, must not
 // become leader. When the server with the write is back, the write is too.
 func TestAnAcknowledgedWriteOutlivesADeletedLog(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "kills every server")
 	ps := cluster(t, 3)
 	first := leaderOf(t, ps)
 	second, third := except(ps, first)[0], except(ps, first)[1]
@@ -67,6 +69,7 @@ func TestAnAcknowledgedWriteOutlivesADeletedLog(t *testing.T) {
 // A server that has lost its log gets it again from the leader, and may vote
 // then, so that the cluster survives the loss of another server.
 func TestAServerWithADeletedLogIsFilledAgain(t *testing.T) {
+	t.Parallel()
 	ps := cluster(t, 3)
 	leader := leaderOf(t, ps)
 	forgetful, third := except(ps, leader)[0], except(ps, leader)[1]

@@ -5,12 +5,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +25,7 @@ import (
 
 	"praetor/api"
 	"praetor/internal/dev/loopback"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/state"
 )
 
@@ -37,7 +40,7 @@ var binary = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	path := filepath.Join(dir, "praetor")
-	out, err := exec.Command("go", "build", "-o", path, ".").CombinedOutput()
+	out, err := exec.Command("go", "build", "-ldflags=-w", "-o", path, ".").CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("go build: %v\n%s", err, out)
 	}
@@ -45,6 +48,9 @@ var binary = sync.OnceValues(func() (string, error) {
 })
 
 func TestMain(m *testing.M) {
+	// These tests mostly wait, so run more of them at once than there are cores.
+	// An explicit -parallel overrides this default.
+	flag.Set("test.parallel", fmt.Sprint(max(8, runtime.GOMAXPROCS(0))))
 	code := m.Run()
 	if built.Load() {
 		if path, err := binary(); err == nil {
@@ -56,8 +62,10 @@ func TestMain(m *testing.M) {
 
 var built atomic.Bool
 
+// program returns the path of the binary. It skips the test under -short.
 func program(t testing.TB) string {
 	t.Helper()
+	testdepth.SkipIfShort(t, "builds and runs the praetor binary")
 	built.Store(true)
 	path, err := binary()
 	if err != nil {
@@ -208,9 +216,27 @@ func (p *process) doWithin(limit time.Duration, method, path, body string) (answ
 	return answer{resp.StatusCode, resp.Header, string(b)}, err
 }
 
-// leaderless reports whether a request failed because there was no leader. That
-// can happen at any time on a busy machine. The tests then repeat the request,
-// as Consul's clients do after a 500.
+// electionTests holds the names of the top-level tests that expect elections.
+var electionTests sync.Map
+
+// expectElections declares that t deliberately causes elections from now until
+// it ends, which lets must retry a request that fails for lack of a leader. In
+// every other test, such a failure reveals a needless election.
+func expectElections(t testing.TB, reason string) {
+	t.Helper()
+	t.Log("elections are expected:", reason)
+	name, _, _ := strings.Cut(t.Name(), "/")
+	electionTests.Store(name, true)
+	t.Cleanup(func() { electionTests.Delete(name) })
+}
+
+func electionsExpected(t testing.TB) bool {
+	name, _, _ := strings.Cut(t.Name(), "/")
+	_, ok := electionTests.Load(name)
+	return ok
+}
+
+// leaderless reports whether a request failed because there was no leader.
 func leaderless(status int, body string) bool {
 	return status == 500 && (strings.Contains(body, state.ErrNoLeader.Error()) || strings.Contains(body, state.ErrLeadershipLost.Error()))
 }
@@ -223,7 +249,7 @@ func (p *process) must(status int, method, path, body string) (a answer) {
 		if a, err = p.do(method, path, body); err != nil {
 			p.t.Fatalf("%s %s: %v", method, path, err)
 		}
-		if a.status != status && leaderless(a.status, a.body) {
+		if a.status != status && electionsExpected(p.t) && leaderless(a.status, a.body) {
 			return a.body
 		}
 		return ""
@@ -244,23 +270,18 @@ func get[T any](p *process, path string) (v T) {
 	return v
 }
 
-// pollEvery is the interval between two checks of eventually.
-const pollEvery = 20 * time.Millisecond
-
 // eventually waits until ok returns "". If that never happens, it fails the
 // test with the last result of ok.
 func eventually(t testing.TB, ok func() (missing string)) {
 	t.Helper()
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
-	deadline := time.After(hang)
+	began, deadline := time.Now(), time.After(hang)
 	for {
 		missing := ok()
 		if missing == "" {
 			return
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(10*time.Millisecond + min(time.Since(began)/10, 250*time.Millisecond)): // back off to save CPU
 		case <-deadline:
 			t.Fatalf("after %v still: %s", hang, missing)
 		}
@@ -307,8 +328,16 @@ func (p *process) dig(name string, qtype uint16) (r *dns.Msg) {
 // cli runs a command and returns its output.
 func cli(t testing.TB, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
+	return cliWithEnv(t, nil, args...)
+}
+
+// cliWithEnv is like cli but adds variables to the command's environment.
+// Unlike t.Setenv, it works in parallel tests.
+func cliWithEnv(t testing.TB, env []string, args ...string) (stdout, stderr string, code int) {
+	t.Helper()
 	var o, e bytes.Buffer
 	cmd := exec.Command(program(t), args...)
+	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdout, cmd.Stderr = &o, &e
 	err := cmd.Run()
 	if _, ok := err.(*exec.ExitError); err != nil && !ok {
@@ -326,25 +355,25 @@ func pooled(conns int) *http.Client {
 func put(c *http.Client, ip, key string) error { return putValue(c, ip, key, "value of "+key) }
 
 func putValue(c *http.Client, ip, key, value string) error {
-	for tries := 1; ; tries++ {
-		req, err := http.NewRequest("PUT", "http://"+ip+":8500/v1/kv/"+key, strings.NewReader(value))
-		if err != nil {
-			return err
-		}
-		resp, err := c.Do(req)
-		if err != nil {
-			return err
-		}
-		b, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		switch {
-		case err != nil || resp.StatusCode == 200:
-			return err
-		case tries == 10 || !leaderless(resp.StatusCode, string(b)):
-			return fmt.Errorf("put %s: %d %s", key, resp.StatusCode, b)
-		}
+	req, err := http.NewRequest("PUT", "http://"+ip+":8500/v1/kv/"+key, strings.NewReader(value))
+	if err != nil {
+		return err
 	}
+	resp, err := c.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	if err != nil || resp.StatusCode == 200 {
+		return err
+	}
+	return fmt.Errorf("put %s: %d %s", key, resp.StatusCode, b)
 }
+
+// slowElections multiplies the Raft timeouts by five, as Consul does by default,
+// so that a busy test machine does not trigger an election.
+const slowElections = "-hcl=performance { raft_multiplier = 5 }"
 
 // fastGossip is a fifth of the usual timing of gossip.
 const fastGossip = `{"gossip_lan": {"probe_interval": "200ms", "probe_timeout": "100ms", "gossip_interval": "40ms"}}`

@@ -11,6 +11,8 @@ import (
 // A server leaves right after another one has died. The last server must accept
 // writes, and the others must be members again as soon as they are back.
 func TestServerLeavesRightAfterAnotherDied(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "removes two of three servers")
 	config := filepath.Join(t.TempDir(), "gossip.json")
 	if err := os.WriteFile(config, []byte(fastGossip), 0o600); err != nil {
 		t.Fatal(err)
@@ -37,6 +39,7 @@ func TestServerLeavesRightAfterAnotherDied(t *testing.T) {
 // All servers leave, as before an upgrade. When they start again, they know
 // none of the clients, so the clients must find them.
 func TestClientsFindServersThatLeftAndCameBack(t *testing.T) {
+	t.Parallel()
 	ips := ownAddrs(t, 2)
 	agent := func(ip string, args ...string) *process {
 		return start(t, ip, append(args, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).ready()

@@ -5,22 +5,34 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // locked starts `praetor lock` and waits until it holds the lock. Its command
 // writes its process ID and that of a child to a file.
 func locked(t testing.TB, p *process, key string, more ...string) (r *running, pids func() []int) {
 	t.Helper()
+	return lockedUnder(t, nil, p, key, more...)
+}
+
+// lockedUnder is like locked but runs praetor under a wrapper such as nohup.
+func lockedUnder(t testing.TB, wrapper []string, p *process, key string, more ...string) (r *running, pids func() []int) {
+	t.Helper()
 	file := filepath.Join(t.TempDir(), "pids")
 	line := fmt.Sprintf("sleep 600 & echo $$ $! > %s; wait", file)
-	r = background(t, append(append([]string{"lock", "-http-addr=" + p.ip + ":8500"}, more...), key, line)...)
+	r = prepared(t, slices.Concat([]string{"lock", "-http-addr=" + p.ip + ":8500"}, more, []string{key, line})...)
+	if wrapper != nil {
+		r.cmd.Path, r.cmd.Args = wrapper[0], slices.Concat(wrapper, r.cmd.Args)
+	}
+	r.start(t)
 	pids = func() (list []int) {
 		b, _ := os.ReadFile(file)
 		for _, f := range strings.Fields(string(b)) {
@@ -61,6 +73,7 @@ func holder(t testing.TB, p *process, key string) string {
 }
 
 func TestCommandsThroughEveryAgent(t *testing.T) {
+	t.Parallel()
 	ps := cluster(t, 3)
 	client := clientOf(t, ps[0].ip).ready()
 	all := append(ps[:3:3], client)
@@ -71,7 +84,7 @@ func TestCommandsThroughEveryAgent(t *testing.T) {
 		return ""
 	})
 	t.Run("through every agent", func(t *testing.T) {
-		for _, p := range all {
+		for _, p := range testdepth.Pick(nil, all[2:], all) { // at least a server and the client
 			commandsThrough(t, p)
 			throughAgent(t, p)
 		}
@@ -89,9 +102,14 @@ func TestCommandsThroughEveryAgent(t *testing.T) {
 		<-r.over
 	})
 	t.Run("holders do not overlap while the leader dies", func(t *testing.T) { leaderDies(t, all) })
-	if !testing.Short() {
-		t.Run("its command dies when the agent is gone, before another holds the lock", func(t *testing.T) { agentDies(t, ps[0], client) })
-	}
+}
+
+func TestLockCommandDiesBeforeTheNextHolderStarts(t *testing.T) {
+	t.Parallel()
+	server := alone(t)
+	client := clientOf(t, server.ip).ready()
+	server.awaitText("/v1/health/node/client", "passing") // a session needs its node
+	agentDies(t, server, client)
 }
 
 // runs returns "" if none of the processes runs.
@@ -184,9 +202,8 @@ func interrupted(t *testing.T, p *process) {
 
 // hungUp sends SIGHUP to a lock that was started with this signal ignored.
 func hungUp(t *testing.T, p *process) {
-	signal.Ignore(syscall.SIGHUP) // for what is started from here too
-	defer signal.Reset(syscall.SIGHUP)
-	r, pids := locked(t, p, "hungup")
+	nohup := []string{"/bin/sh", "-c", `trap "" HUP; exec "$@"`, "sh"}
+	r, pids := lockedUnder(t, nohup, p, "hungup")
 	_ = r.cmd.Process.Signal(syscall.SIGHUP)
 	select {
 	case <-r.over:
@@ -214,6 +231,7 @@ func suspended(t *testing.T, p *process) {
 // leaderDies kills the leader while one client holds a lock, and four others
 // take another lock in turn.
 func leaderDies(t *testing.T, all []*process) {
+	expectElections(t, "kills the leader")
 	file := filepath.Join(t.TempDir(), "turns")
 	line := fmt.Sprintf("echo begin >> %s; sleep 0.05; echo end >> %s", file, file)
 	leader := leaderOf(t, all[:3])

@@ -9,6 +9,7 @@ import (
 // The reader of the log may end before the agent, as journald does when it
 // restarts. Clients of the agent must not notice.
 func TestTheAgentOutlivesTheReaderOfItsLog(t *testing.T) {
+	t.Parallel()
 	ip := ownAddrs(t, 1)[0]
 	reader, writer, err := os.Pipe()
 	if err != nil {

@@ -40,6 +40,7 @@ func (p *process) lists(query string, status api.MemberStatus, want ...string) {
 }
 
 func TestMembersShowWhoIsThere(t *testing.T) {
+	t.Parallel()
 	ps := cluster(t, 3)
 	client := clientOf(t, ps[0].ip).ready()
 	all := names(ps[0], "", api.MemberAlive)
@@ -91,6 +92,7 @@ func TestMembersShowWhoIsThere(t *testing.T) {
 }
 
 func TestForceLeaveAndPrune(t *testing.T) {
+	t.Parallel()
 	ps := cluster(t, 3)
 	client := clientOf(t, ps[0].ip).ready()
 	forceLeave := func(args ...string) (string, int) {
@@ -138,6 +140,7 @@ func TestForceLeaveAndPrune(t *testing.T) {
 }
 
 func TestEventsReachOnlyMatchingAgents(t *testing.T) {
+	t.Parallel()
 	ps := cluster(t, 3)
 	client := clientOf(t, ps[0].ip).ready()
 	client.must(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Tags": ["v2"]}`)
@@ -197,6 +200,7 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 // Servers of two datacenters see each other only in the WAN pool. The LAN pool
 // of a cluster never accepts an agent of another datacenter.
 func TestServersOfTwoDatacentersShareTheWANPool(t *testing.T) {
+	t.Parallel()
 	ips := ownAddrs(t, 2)
 	server := func(i int, dc string, more ...string) *process {
 		return start(t, ips[i], append([]string{"-server", "-bootstrap", "-node=s", "-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, more...)...)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"praetor/api"
+	"praetor/internal/dev/testdepth"
 )
 
 // newcomer starts one more server of a cluster.
@@ -92,16 +93,17 @@ func handedOver(t *testing.T, stopped *process, others []*process) bool {
 // because the machine is busy. The simulator's scenario rolling-restart shows
 // how long the writes wait.
 func TestRollingRestart(t *testing.T) {
-	calm := filepath.Join(conf(t, map[string]string{"c.json": `{"performance": {"raft_multiplier": 5}}`}), "c.json")
-	ps := cluster(t, 3, "-config-file="+calm)
+	t.Parallel()
+	expectElections(t, "restarts the leader")
+	ps := cluster(t, 3, slowElections)
 	var writers []*writer
-	for range 8 {
+	for range testdepth.Pick(2, 2, 8) {
 		writers = append(writers, startWriter(ps))
 	}
 	w := writers[0]
 	var gaps []time.Duration
 	handovers := 0
-	for range rounds(4) {
+	for range rounds(1, 4) {
 		for i := range 3 { // the leader is the last one
 			leader := leaderOf(t, ps)
 			p := leader
@@ -139,9 +141,11 @@ func TestRollingRestart(t *testing.T) {
 // TestLeadershipIsTransferredUnderWrites transfers the leadership again and
 // again while clients write.
 func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "transfers leadership")
 	ps := cluster(t, 3)
 	w := startWriter(ps)
-	for i := range rounds(6) {
+	for i := range rounds(3, 6) {
 		w.more(t, 20)
 		to := ps[i%3]
 		if out, errs, code := cli(t, "operator", "raft", "transfer-leader", "-id="+idOf(to), "-http-addr="+ps[(i+1)%3].ip+":8500"); code != 0 || out != "Success\n" {
@@ -158,6 +162,8 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 // TestServersComeAndGoUnderWrites adds a fourth and a fifth server, removes
 // one, replaces the leader, and replaces a dead server, while clients write.
 func TestServersComeAndGoUnderWrites(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "the leader leaves")
 	ps := cluster(t, 3)
 	ips := ownAddrs(t, 2)
 	w := startWriter(ps)
@@ -202,6 +208,8 @@ func TestServersComeAndGoUnderWrites(t *testing.T) {
 
 // When a new server has joined, the autopilot removes a dead one.
 func TestANewServerReplacesADeadOne(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "kills a server that may be the leader")
 	ps := cluster(t, 3)
 	ps[0].must(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
 	eventually(t, func() string {
@@ -229,6 +237,8 @@ func TestANewServerReplacesADeadOne(t *testing.T) {
 // TestRestartFromASnapshot writes enough for a snapshot, kills the server, and
 // checks that all data is there and the old log was deleted.
 func TestRestartFromASnapshot(t *testing.T) {
+	t.Parallel()
+	testdepth.SkipUnlessFull(t, "writes 120 MB to fill a log segment")
 	ip, dir := ownAddrs(t, 1)[0], t.TempDir()
 	p := start(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).ready()
 	const writes = 20_000 // server.DefaultSnapshotEntries is 16,384
@@ -281,14 +291,14 @@ func lastIndex(p *process) int {
 // time at another moment. Afterwards either all keys or none are those of the
 // saved state, on every server.
 func TestRestoreIsAllOrNothing(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "kills the leader")
 	ps := cluster(t, 3)
 	const keys = 40 // of 500 kB each, so that the state is sent in about 20 parts
-	client := pooled(4)
 	write := func(value string) {
+		leader := leaderOf(t, ps)
 		for i := range keys {
-			if err := putValue(client, leaderOf(t, ps).ip, fmt.Sprintf("r/%02d", i), value); err != nil {
-				t.Fatal(err)
-			}
+			leader.must(200, "PUT", fmt.Sprintf("/v1/kv/r/%02d", i), value)
 		}
 	}
 	write(strings.Repeat("then", 125_000))
@@ -297,7 +307,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 		t.Fatalf("exit %d: %s%s", code, out, errs)
 	}
 	outcomes := map[string]int{}
-	for round := range rounds(8) {
+	for _, round := range testdepth.Pick(nil, []int{2}, []int{0, 1, 2, 3, 4, 5, 6, 7}) {
 		write("now")
 		leader := leaderOf(t, ps)
 		asked := except(ps, leader)[0]

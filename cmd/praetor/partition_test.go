@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // lan is a network of hosts. Each host is a network namespace with a cable to a
@@ -23,6 +25,7 @@ type lan struct {
 // that is not allowed.
 func newLAN(t *testing.T, n int) (*lan, []string) {
 	t.Helper()
+	testdepth.SkipIfShort(t, "creates network namespaces")
 	l := &lan{t: t}
 	var net string
 	for i := 1; net == ""; i++ { // the process that has created the bridge owns the network
@@ -110,6 +113,8 @@ func accepted(t *testing.T, ps []*process, key string) time.Duration {
 // TestPartitionedLeader unplugs the leader's cable. The others must continue,
 // and the old leader must follow them when it is back.
 func TestPartitionedLeader(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "partitions the leader")
 	l, ips := newLAN(t, 3)
 	ps := clusterOn(t, l, ips)
 	leader := leaderOf(t, ps)
@@ -131,6 +136,8 @@ func TestPartitionedLeader(t *testing.T) {
 // TestAllServersCutOff unplugs all cables until no server believes that it is
 // the leader.
 func TestAllServersCutOff(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "partitions every server")
 	l, ips := newLAN(t, 3)
 	ps := clusterOn(t, l, ips)
 	accepted(t, ps, "before")
@@ -160,9 +167,11 @@ func TestAllServersCutOff(t *testing.T) {
 // than its lease, writes at another server, and asks the old leader as soon as
 // it continues.
 func TestPausedLeaderAnswersNoStaleRead(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "pauses the leader")
 	ps := cluster(t, 3)
 	var gaps []time.Duration
-	for round := range rounds(4) {
+	for round := range rounds(1, 4) {
 		old := leaderOf(t, ps)
 		rest := except(ps, old)
 		old.must(200, "PUT", "/v1/kv/paused", fmt.Sprint("old ", round))

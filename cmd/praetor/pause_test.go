@@ -26,6 +26,7 @@ var long = flag.Bool("long", false, "run the tests that wait for real timeouts a
 // machine that is not busy. The simulator's scenario paused-agent shows the
 // same on any machine.
 func TestPausedAgentFailsAndComesBack(t *testing.T) {
+	t.Parallel()
 	var more []string
 	if !*long {
 		file := filepath.Join(t.TempDir(), "fast.json")

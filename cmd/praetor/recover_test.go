@@ -12,6 +12,8 @@ import (
 // docs/manual/recover.md. This test does what operators of Consul are used to,
 // and makes likely mistakes.
 func TestOneOfThreeServersIsLeft(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "kills every server")
 	ps := cluster(t, 3)
 	left := ps[0]
 	dir := left.option("data-dir")
@@ -41,9 +43,10 @@ func TestOneOfThreeServersIsLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	peers(`["10.9.9.9:8300"]`)
+	unknown := ownAddrs(t, 1)[0] + ":8300"
+	peers(fmt.Sprintf("[%q]", unknown))
 	left.run()
-	if code := left.exit(); code == 0 || !strings.Contains(left.out.String(), "the log knows no server at 10.9.9.9:8300") {
+	if code := left.exit(); code == 0 || !strings.Contains(left.out.String(), "the log knows no server at "+unknown) {
 		t.Errorf("with a wrong address: exit %d:\n%s", code, left.out)
 	}
 	peers(fmt.Sprintf(`["%s:8300"]`, left.ip))

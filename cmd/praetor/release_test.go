@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"praetor/api"
+	"praetor/internal/dev/testdepth"
 )
 
 // The releases are the commits whose data the current program can open, and whose agents
@@ -47,7 +48,7 @@ func buildRelease(commit string) (string, error) {
 		{"mkdir", source},
 		{"git", "-C", "../..", "archive", "-o", source + ".tar", commit},
 		{"tar", "-x", "-f", source + ".tar", "-C", source},
-		{"go", "build", "-C", source, "-trimpath", "-o", path, "./cmd/praetor"},
+		{"go", "build", "-C", source, "-trimpath", "-ldflags=-w", "-o", path, "./cmd/praetor"},
 	} {
 		if out, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%q: %v\n%s", line, err, out)
@@ -60,8 +61,8 @@ func buildRelease(commit string) (string, error) {
 // the test, except in CI.
 func oldProgram(t *testing.T, release string) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("building a release takes half a minute of CPU time")
+	if release == firstRelease {
+		testdepth.SkipUnlessFull(t, "building a release takes half a minute of CPU time")
 	}
 	program(t)
 	path, err := oldBinaries[release]()
@@ -77,7 +78,10 @@ func oldProgram(t *testing.T, release string) string {
 // forEachRelease runs a subtest for each release.
 func forEachRelease(t *testing.T, test func(t *testing.T, release string)) {
 	for _, release := range []string{firstRelease, secondRelease} {
-		t.Run(release[:7], func(t *testing.T) { test(t, release) })
+		t.Run(release[:7], func(t *testing.T) {
+			t.Parallel()
+			test(t, release)
+		})
 	}
 }
 
@@ -164,7 +168,11 @@ func within(old, now any) bool {
 
 // A release writes a log and a snapshot, which the current program must
 // open, and then the other way round.
-func TestDataOfEachReleaseCanBeRead(t *testing.T) { forEachRelease(t, exchangeData) }
+func TestDataOfEachReleaseCanBeRead(t *testing.T) {
+	t.Parallel()
+	testdepth.SkipUnlessFull(t, "writes 128 MiB per release")
+	forEachRelease(t, exchangeData)
+}
 
 func exchangeData(t *testing.T, release string) {
 	old, dir, ip := oldProgram(t, release), t.TempDir(), ownAddrs(t, 1)[0]
@@ -201,6 +209,7 @@ func exchangeData(t *testing.T, release string) {
 // release does not know. The first release must refuse that log without
 // damaging it, and must accept the backup in a new cluster.
 func TestABackupLeadsBackToTheFirstRelease(t *testing.T) {
+	t.Parallel()
 	old, dir, ip := oldProgram(t, firstRelease), t.TempDir(), ownAddrs(t, 1)[0]
 	args := []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip}
 	p := start(t, ip, append(slices.Clip(args), "-data-dir="+dir)...).ready()
@@ -233,7 +242,11 @@ func TestABackupLeadsBackToTheFirstRelease(t *testing.T) {
 // then a client agent, while clients write. Then it goes back to the old
 // release. In between, servers of each release lead servers of the other. They have
 // a gossip key, so those of today speak TLS with each other.
-func TestRollingUpgradeAndBack(t *testing.T) { forEachRelease(t, upgradeAndBack) }
+func TestRollingUpgradeAndBack(t *testing.T) {
+	t.Parallel()
+	expectElections(t, "restarts every server and transfers leadership")
+	forEachRelease(t, upgradeAndBack)
+}
 
 func upgradeAndBack(t *testing.T, release string) {
 	old := oldProgram(t, release)

@@ -40,6 +40,7 @@ func (p *process) awaitText(path, want string) {
 }
 
 func TestReloadAppliesWhatConsulReloads(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	const check = `check { id = "c", name = "c", ttl = "1h" }` + "\n"
 	putFile(t, dir, "a.hcl", check)
@@ -84,6 +85,7 @@ func TestReloadAppliesWhatConsulReloads(t *testing.T) {
 }
 
 func TestReloadReportsUnusableDefinitions(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	p := alone(t, "-config-dir="+dir)
 	putFile(t, dir, "a.hcl", `service { name = "web" check { ttl = "-3s" } } check { name = "c" ttl = "1s" service_id = "gone" }`)
@@ -94,6 +96,7 @@ func TestReloadReportsUnusableDefinitions(t *testing.T) {
 }
 
 func TestReloadChangesTheConnectionLimit(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	p := alone(t, "-config-dir="+dir)
 	// Each client has one connection, and keeps it open.
@@ -125,6 +128,7 @@ func TestReloadChangesTheConnectionLimit(t *testing.T) {
 }
 
 func TestReloadKeepsUnchangedWatches(t *testing.T) {
+	t.Parallel()
 	got := make(chan string, 100)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
@@ -146,6 +150,7 @@ func TestReloadKeepsUnchangedWatches(t *testing.T) {
 }
 
 func TestAWatchNeedsAllItsTags(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	seen := filepath.Join(dir, "seen")
 	p := alone(t, "-config-file="+putFile(t, dir, "a.hcl", fmt.Sprintf(`
@@ -171,6 +176,7 @@ func TestAWatchNeedsAllItsTags(t *testing.T) {
 }
 
 func TestTheAutopilotBlockIsOnlyTheInitialConfiguration(t *testing.T) {
+	t.Parallel()
 	const path = "/v1/operator/autopilot/configuration"
 	p := alone(t, "-hcl=autopilot { min_quorum = 3, cleanup_dead_servers = false }")
 	p.awaitText(path, `"MinQuorum":3`)
@@ -186,6 +192,7 @@ func TestTheAutopilotBlockIsOnlyTheInitialConfiguration(t *testing.T) {
 }
 
 func TestAutoReloadAppliesChangedFiles(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	p := alone(t, "-auto-reload-config", "-config-dir="+dir)
 	putFile(t, dir, "web.hcl", `service { name = "web" }`)

@@ -48,6 +48,7 @@ func (p *process) waitFor(service string, there bool) {
 // After a rollback, the files in the data directory may have unknown fields or
 // an unknown format. The agent must not lose services because of them.
 func TestDefinitionsOfANewerReleaseLoseNoService(t *testing.T) {
+	t.Parallel()
 	p := alone(t)
 	for _, name := range []string{"web", "api"} {
 		p.must(200, "PUT", "/v1/agent/service/register", `{"Name":"`+name+`","Port":80}`)
@@ -85,6 +86,7 @@ func TestDefinitionsOfANewerReleaseLoseNoService(t *testing.T) {
 // When a service is removed, its maintenance ends, even if the file that
 // defines the service comes back.
 func TestMaintenanceEndsWithItsService(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "web.json")
 	define := func() {
@@ -107,6 +109,7 @@ func TestMaintenanceEndsWithItsService(t *testing.T) {
 
 // After a restart, a TTL check has its last report and the time that was left.
 func TestTTLCheckGoesOnAfterARestart(t *testing.T) {
+	t.Parallel()
 	p := alone(t)
 	for _, id := range []string{"reports", "silent"} {
 		p.must(200, "PUT", "/v1/agent/check/register", `{"Name":"`+id+`","TTL":"1h"}`)
@@ -145,6 +148,7 @@ func TestTTLCheckGoesOnAfterARestart(t *testing.T) {
 // When the file of a service is removed, the service must not come back, even
 // if it was registered over HTTP before.
 func TestAServiceStaysRemovedWithItsFile(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "web.json")
 	p := alone(t, "-config-dir="+dir)
@@ -164,6 +168,7 @@ func TestAServiceStaysRemovedWithItsFile(t *testing.T) {
 // Programs that rotate logs move the file, and then tell the agent to open a
 // new one.
 func TestLogGoesOnInANewFile(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "agent.log")
 	p := alone(t, "-log-file="+path)
 	if err := os.Rename(path, path+".1"); err != nil {
@@ -181,6 +186,7 @@ func TestLogGoesOnInANewFile(t *testing.T) {
 // A node died, and then all other agents were restarted. Only the catalog still
 // has the node.
 func TestForceLeaveOfANodeThatGossipDoesNotKnow(t *testing.T) {
+	t.Parallel()
 	p := alone(t)
 	const lost = `{"Node":"lost","Address":"192.0.2.1","Check":{"CheckID":"serfHealth","Name":"Serf Health Status","Status":"critical"}}`
 	p.must(200, "PUT", "/v1/catalog/register", lost)

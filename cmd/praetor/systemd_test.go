@@ -47,6 +47,7 @@ func TestMessagesToSystemdWorkWithBothKindsOfSockets(t *testing.T) {
 // server that waits for others must report it, because they may be waiting for
 // this server.
 func TestTheAgentReportsItsStateToSystemd(t *testing.T) {
+	t.Parallel()
 	name := fmt.Sprint("@praetor-agent-", os.Getpid())
 	hear := fakeSystemd(t, name)
 	ip := ownAddrs(t, 1)[0]

@@ -22,6 +22,9 @@ func datacenter(t *testing.T, name, wan string) []*process {
 	for i, ip := range ips {
 		args := []string{"-server", "-bootstrap-expect=3", "-dc=" + name, fmt.Sprintf("-node=s%d", i+1),
 			"-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ips[0], "-retry-join=" + ips[1]}
+		if !electionsExpected(t) {
+			args = append(args, slowElections)
+		}
 		if i == 0 && wan != "" {
 			args = append(args, "-retry-join-wan="+wan)
 		}
@@ -39,6 +42,7 @@ type world struct {
 // TestThreeDatacenters runs nine servers and a client. Nothing is configured but
 // one address of the first datacenter in each of the two others.
 func TestThreeDatacenters(t *testing.T) {
+	t.Parallel()
 	w := world{dc1: datacenter(t, "dc1", "")}
 	w.dc2, w.dc3 = datacenter(t, "dc2", w.dc1[0].ip), datacenter(t, "dc3", w.dc1[0].ip)
 	ip := ownAddrs(t, 1)[0]
@@ -207,6 +211,7 @@ func (w world) failover(t *testing.T) {
 
 // serverDies kills the servers that the client needs, one after the other.
 func (w world) serverDies(t *testing.T) {
+	expectElections(t, "kills the leader of dc2")
 	// One of the two is the server that the client's requests go to, or the
 	// leader that they end at, or both.
 	for _, p := range []*process{leaderOf(t, w.dc2), w.dc2[0], w.dc2[1]} {
@@ -224,6 +229,7 @@ func (w world) serverDies(t *testing.T) {
 
 // datacenterIsGone kills a datacenter and brings it back.
 func (w world) datacenterIsGone(t *testing.T) {
+	expectElections(t, "restarts every server of dc2")
 	for _, p := range w.dc2 {
 		p.kill()
 	}

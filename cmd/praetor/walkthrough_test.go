@@ -26,10 +26,12 @@ func conf(t *testing.T, files map[string]string) string {
 	return dir
 }
 
+// In confOf2014, failing scripts stand in for the original ping and curl, so that
+// the tests do not depend on the network or on what listens on port 80.
 var confOf2014 = map[string]string{
 	"mysql.json": `{"service": {"name": "mysql",  "tags": ["mysql", "db"],  "port": 3306}}`,
-	"ping.json":  `{"check": {"name": "ping",  "script": "ping -c1 google.com >/dev/null",  "interval": "30s"}}`,
-	"web.json":   `{"service": {"name": "web",  "tags": ["rails"],  "port": 80,  "check": {"script": "curl localhost:80 >/dev/null 2>&1",  "interval": "30s"}}}`,
+	"ping.json":  `{"check": {"name": "ping",  "script": "exit 2 # ping",  "interval": "30s"}}`,
+	"web.json":   `{"service": {"name": "web",  "tags": ["rails"],  "port": 80,  "check": {"script": "exit 7 # curl",  "interval": "30s"}}}`,
 }
 
 // pair starts the walkthrough's server and client.
@@ -44,6 +46,7 @@ func pair(t *testing.T, more ...string) (server, client *process, dir string) {
 }
 
 func TestWalkthroughMembersAndNodes(t *testing.T) {
+	t.Parallel()
 	server, client, _ := pair(t)
 	for _, p := range []*process{server, client} {
 		eventually(t, func() string {
@@ -63,6 +66,7 @@ func TestWalkthroughMembersAndNodes(t *testing.T) {
 }
 
 func TestWalkthroughDNSOfNodes(t *testing.T) {
+	t.Parallel()
 	server, _, _ := pair(t)
 	for _, name := range []string{"con.node.local.consul", "con.node.consul", "CON.Node.Consul"} {
 		for _, qtype := range []uint16{dns.TypeA, dns.TypeANY} {
@@ -91,6 +95,7 @@ type kvEntry struct {
 }
 
 func TestWalkthroughKeyValue(t *testing.T) {
+	t.Parallel()
 	server, client, _ := pair(t)
 	const path = "/v1/kv/namespaces/keyname"
 	if a := server.must(404, "GET", path, ""); a.body != "" || a.header.Get("X-Consul-Index") == "" {
@@ -157,8 +162,9 @@ func waitForWaiter(t *testing.T, p *process) {
 }
 
 func TestWalkthroughServicesAndChecks(t *testing.T) {
+	t.Parallel()
 	server, client, dir := pair(t, "-enable-local-script-checks")
-	eventually(t, func() string { // curl and ping fail: there is nothing on port 80, and no way out
+	eventually(t, func() string { // both scripts fail
 		critical := get[[]struct{ CheckID, ServiceName, Node string }](server, "/v1/health/state/critical")
 		if len(critical) != 2 {
 			return fmt.Sprintf("two critical checks in %v", critical)
@@ -223,6 +229,7 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 }
 
 func TestScriptChecksAreOffUnlessAskedFor(t *testing.T) {
+	t.Parallel()
 	server, _, _ := pair(t)
 	eventually(t, func() string {
 		for _, c := range get[[]struct{ CheckID, Output string }](server, "/v1/health/state/critical") {
@@ -244,6 +251,7 @@ func TestScriptChecksAreOffUnlessAskedFor(t *testing.T) {
 }
 
 func TestClientThatIsInterruptedLeaves(t *testing.T) {
+	t.Parallel()
 	server, client, _ := pair(t)
 	eventually(t, func() string {
 		if n := get[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 2 {
@@ -264,6 +272,7 @@ func TestClientThatIsInterruptedLeaves(t *testing.T) {
 }
 
 func TestDevAgentServesWithinASecond(t *testing.T) {
+	t.Parallel()
 	ip := ownAddrs(t, 1)[0]
 	began := time.Now()
 	p := start(t, ip, "-dev", "-bind="+ip, "-client="+ip)

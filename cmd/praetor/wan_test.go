@@ -13,6 +13,7 @@ import (
 // server of its own, and that a server over there. If that is gone, the errors and the
 // check of all servers must name its address.
 func TestACommandReachesAnotherDatacenter(t *testing.T) {
+	t.Parallel()
 	ips := ownAddrs(t, 3)
 	agent := func(i int, dc string, more ...string) *process {
 		return start(t, ips[i], append([]string{"-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, more...)...)
@@ -22,10 +23,10 @@ func TestACommandReachesAnotherDatacenter(t *testing.T) {
 	client := agent(2, "east", "-node=c", "-retry-join="+east.ip).ready()
 	east.lists("?wan=1", api.MemberAlive, "e.east", "w.west")
 
-	t.Setenv("CONSUL_HTTP_ADDR", client.ip+":8500")
+	env := []string{"CONSUL_HTTP_ADDR=" + client.ip + ":8500"}
 	must := func(code int, want string, args ...string) {
 		t.Helper()
-		if out, stderr, got := cli(t, args...); got != code || !strings.Contains(out+stderr, want) {
+		if out, stderr, got := cliWithEnv(t, env, args...); got != code || !strings.Contains(out+stderr, want) {
 			t.Errorf("praetor %v: exit %d, want %d and %q\n%s%s", args, got, code, want, out, stderr)
 		}
 	}

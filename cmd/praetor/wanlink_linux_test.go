@@ -90,6 +90,7 @@ func openTUN(name string) (*os.File, error) {
 // TestLinkBetweenDatacenters makes the link between two datacenters slow, cuts it and
 // heals it. What happens inside a datacenter must not notice.
 func TestLinkBetweenDatacenters(t *testing.T) {
+	t.Parallel()
 	l, ips := newLAN(t, 2)
 	link, wan := newWANLink(t, l)
 	dir := conf(t, map[string]string{"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 2}}`})

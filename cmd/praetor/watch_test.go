@@ -11,6 +11,7 @@ import (
 // A check fails with a different output each time. A watch of the passing
 // instances gets the same answer each time, so its command must not run.
 func TestWatchRunsOnlyForRealChanges(t *testing.T) {
+	t.Parallel()
 	ip := ownAddrs(t, 1)[0]
 	p := start(t, ip, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir()).ready()
 	register := func(node, status, output string) {
