@@ -2,11 +2,13 @@ package docs
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -44,6 +46,9 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
+	// Pages mostly wait for their agents, so run more of them at once than there
+	// are cores. An explicit -parallel overrides this default.
+	flag.Set("test.parallel", fmt.Sprint(max(4, runtime.GOMAXPROCS(0))))
 	code := m.Run()
 	if builtIn != "" {
 		os.RemoveAll(builtIn)
@@ -77,18 +82,25 @@ func fileExists(file string) bool {
 // TestBook checks that what the pages show is so: excerpts are the source,
 // consoles print what they show, scenarios play as shown, links lead somewhere.
 func TestBook(t *testing.T) {
+	var mu sync.Mutex // guards tally
 	tally := map[string][]string{}
-	patience := maxRun
+	t.Cleanup(func() { checkTally(t, tally) })
+	book := t
 	for _, file := range pages(t) {
-		if t.Failed() { // the outcome is known, and the rest of the list is wanted soon
-			patience = 5 * time.Second
-		}
 		t.Run(strings.TrimSuffix(file, ".md"), func(t *testing.T) {
+			if !script.Rewriting() { // a rewrite records whatever it sees, so keep the machine quiet
+				t.Parallel()
+			}
+			patience := maxRun
+			if book.Failed() { // the outcome is known, and the rest of the list is wanted soon
+				patience = 5 * time.Second
+			}
 			p, err := readPage(file)
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := &checker{t: t, root: root, rewrite: script.Rewriting(), patience: patience, bin: programs, tally: tally}
+			c := &checker{t: t, root: root, rewrite: script.Rewriting(), patience: patience, bin: programs, tally: map[string][]string{}}
+			c.static = testing.Short() && !c.rewrite
 			for _, problem := range c.checkPage(p) {
 				t.Error(problem)
 			}
@@ -97,8 +109,17 @@ func TestBook(t *testing.T) {
 					t.Error(err)
 				}
 			}
+			mu.Lock()
+			defer mu.Unlock()
+			for what, blocks := range c.tally {
+				tally[what] = append(tally[what], blocks...)
+			}
 		})
 	}
+}
+
+// checkTally logs how the blocks were checked and limits those that never run.
+func checkTally(t *testing.T, tally map[string][]string) {
 	for _, what := range slices.Sorted(maps.Keys(tally)) {
 		t.Logf("%d blocks: %s", len(tally[what]), what)
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 const (
@@ -21,6 +23,7 @@ const (
 // TestAStaleFigureIsFoundAndDrawnAgain follows a figure from when it is missing
 // to when the scenario behind it changes.
 func TestAStaleFigureIsFoundAndDrawnAgain(t *testing.T) {
+	testdepth.SkipIfShort(t, "builds and runs the simulator")
 	dir := t.TempDir()
 	file := filepath.Join(dir, figureFile)
 	if err := os.Mkdir(filepath.Dir(file), 0o755); err != nil {

@@ -66,6 +66,9 @@ func figures(p *page) (fs []figure, problems []string) {
 // TestFigures draws the figures without the commands of their pages. With -rewrite it
 // is the short way to refresh them all.
 func TestFigures(t *testing.T) {
+	if !script.Rewriting() {
+		t.Skip("without -rewrite, TestBook checks the figures")
+	}
 	bin, err := programs()
 	if err != nil {
 		t.Fatal(err)

@@ -9,12 +9,17 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // sample returns a page of testdata and a checker for it. Excerpts in samples
 // name files from this folder on.
 func sample(t *testing.T, name string, rewrite bool) (*page, *checker) {
 	t.Helper()
+	if name == "agent.md" || name == "sim.md" {
+		testdepth.SkipIfShort(t, "builds and runs the programs")
+	}
 	p, err := readPage(filepath.Join("testdata", name))
 	if err != nil {
 		t.Fatal(err)

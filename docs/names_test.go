@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 var (
@@ -62,9 +63,16 @@ func (c *checker) checkNames(pos string, lines []string) (problems []error) {
 // unknownCommand is the program's exit code for a command that it does not have.
 const unknownCommand = 127
 
+// knownCommands caches the commands that checkCommand has found.
+var knownCommands sync.Map
+
 // checkCommand asks the program whether it has the command. Nobody listens at
 // the address that it gets, in case a word is not taken for an argument.
 func (c *checker) checkCommand(words []string) error {
+	name := strings.Join(words, " ")
+	if _, ok := knownCommands.Load(name); ok || c.static {
+		return nil
+	}
 	bin, err := c.bin()
 	if err != nil {
 		return err
@@ -76,5 +84,6 @@ func (c *checker) checkCommand(words []string) error {
 	if err := cmd.Run(); err != nil && cmd.ProcessState.ExitCode() == unknownCommand {
 		return fmt.Errorf("there is no such command")
 	}
+	knownCommands.Store(name, true)
 	return nil
 }

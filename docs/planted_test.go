@@ -2,12 +2,15 @@ package docs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"sync"
 
+	"praetor/internal/dev/script"
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/bugs"
 )
 
@@ -29,6 +32,10 @@ var planted = sync.OnceValues(func() (string, error) {
 // plantedIn finds the bug that a command line names.
 var plantedIn = regexp.MustCompile(`\bPRAETOR_PLANTED=(\S+)`)
 
+// errNotPlanted means that a command or figure goes unchecked at this test depth,
+// because it needs a second build of the simulator.
+var errNotPlanted = errors.New("planted bugs need PRAETOR_TEST=full or -rewrite")
+
 // plant makes the simulator with the bug ready, if there is to be one. It comes
 // before the clock of a run starts, since it may take longer than a run.
 func plant(bug string) error {
@@ -41,6 +48,9 @@ func plant(bug string) error {
 	}
 	if !slices.ContainsFunc(all, func(b bugs.Bug) bool { return b.Name == bug }) {
 		return fmt.Errorf("there is no bug %q to plant", bug)
+	}
+	if !testdepth.Full() && !script.Rewriting() {
+		return errNotPlanted
 	}
 	_, err = planted()
 	if err == nil && slices.Contains(lacking, bug) {

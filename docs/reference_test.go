@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"praetor/api"
+	"praetor/internal/dev/testdepth"
 )
 
 // A section of the reference tells of one method of one path:
@@ -305,6 +306,7 @@ func TestTheFieldsOfAnswersAreInTheReference(t *testing.T) {
 
 // TestEveryCommandIsInTheReference asks the program for its commands.
 func TestEveryCommandIsInTheReference(t *testing.T) {
+	testdepth.SkipIfShort(t, "builds and runs the praetor binary")
 	bin, err := programs()
 	if err != nil {
 		t.Fatal(err)

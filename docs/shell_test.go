@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -60,7 +61,12 @@ func newShell(t testing.TB, bin map[string]string, patience time.Duration) *shel
 	// What a reader's agent does without -bind, this one does on the test's network.
 	agent := fmt.Sprintf("#!/bin/sh\nif [ \"$1\" = agent ]; then shift; set -- agent -bind=%[1]s1 -client=%[1]s1 \"$@\"; fi\nexec '%[2]s' \"$@\"\n", s.net, bin["praetor"])
 	first := t.TempDir()
-	if err := os.WriteFile(filepath.Join(first, "praetor"), []byte(agent), 0o755); err != nil {
+	// If a parallel test forked while the script is open for writing, running
+	// the script could fail with ETXTBSY (golang/go#22315).
+	syscall.ForkLock.RLock()
+	err := os.WriteFile(filepath.Join(first, "praetor"), []byte(agent), 0o755)
+	syscall.ForkLock.RUnlock()
+	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("bash", "--norc", "--noprofile")
@@ -178,6 +184,9 @@ func (s *shell) patiently(c command, rewrite bool) ([]string, int, error) {
 			return out, code, nil
 		}
 		last = out
+		if !rewrite { // back off, because each poll starts a process
+			tick.Reset(pollEvery * time.Duration(min(1+calm, 10)))
+		}
 		select {
 		case <-deadline:
 			s.patience = 0
