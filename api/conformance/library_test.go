@@ -18,7 +18,8 @@ const (
 )
 
 // TestLibrary runs the client library's own tests with praetor in the place of
-// consul, without those that leftout.txt names.
+// consul, without those that leftout.txt names. Only the tests in retried.txt
+// get more than one attempt.
 func TestLibrary(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts an agent for each of some hundred tests")
@@ -52,22 +53,27 @@ func TestLibrary(t *testing.T) {
 	if err != nil || len(open) < 100 {
 		t.Fatalf("%d tests, %v\n%s", len(open), err, list)
 	}
-	// Some of these tests judge by the clock, and a panic in one ends all. So
-	// those that have not passed run again, fewer at a time. A fault of praetor's
-	// fails every round.
-	var out string
-	for _, parallel := range []string{"16", "8", "2", "1", "1"} {
-		t.Logf("%d tests, %s at a time", len(open), parallel)
-		out, _ = run("./tests", "-test.v", "-test.parallel="+parallel, "-test.timeout=4m", "-test.run=^("+strings.Join(open, "|")+")$")
-		open = slices.DeleteFunc(open, func(name string) bool {
+	// failures runs tests in one process and returns those that did not pass.
+	failures := func(names ...string) ([]string, string) {
+		out, _ := run("./tests", "-test.v", "-test.parallel=8", "-test.timeout=20m", "-test.run=^("+strings.Join(names, "|")+")$")
+		return slices.DeleteFunc(names, func(name string) bool {
 			return strings.Contains(out, "--- PASS: "+name+" (") || strings.Contains(out, "--- SKIP: "+name+" (")
-		})
-		if len(open) == 0 {
-			return
-		}
-		t.Logf("not passed: %v", open)
+		}), out
 	}
-	t.Errorf("%v never passed:\n%s", open, out)
+	retried := listedTests(t, "retried.txt")
+	once := slices.DeleteFunc(open, func(name string) bool { return slices.Contains(retried, name) })
+	if failed, out := failures(once...); len(failed) > 0 {
+		t.Errorf("%v did not pass:\n%s", failed, out)
+	}
+	const attempts = 3
+	var out string
+	for i := 1; len(retried) > 0; i++ {
+		if i > attempts {
+			t.Fatalf("%v did not pass in %d attempts:\n%s", retried, attempts, out)
+		}
+		t.Logf("attempt %d: %v", i, retried)
+		retried, out = failures(retried...)
+	}
 }
 
 // copyModule copies a module to a folder where its files can be changed.
@@ -117,18 +123,23 @@ func insertAfter(t *testing.T, file, mark, text string) {
 
 // leftOut returns the expression for the tests that leftout.txt names.
 func leftOut(t *testing.T) string {
-	b, err := os.ReadFile("leftout.txt")
+	return "^(" + strings.Join(listedTests(t, "leftout.txt"), "|") + ")"
+}
+
+// listedTests returns the names in a file whose lines hold a name and a reason.
+func listedTests(t *testing.T, file string) []string {
+	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var names []string
 	for line := range strings.Lines(string(b)) {
-		if name, reason, ok := strings.Cut(strings.TrimSpace(line), " "); ok && name != "#" {
+		if name, reason, _ := strings.Cut(strings.TrimSpace(line), " "); name != "" && name != "#" {
 			if strings.TrimSpace(reason) == "" {
-				t.Errorf("leftout.txt gives no reason for %s", name)
+				t.Errorf("%s gives no reason for %s", file, name)
 			}
 			names = append(names, name)
 		}
 	}
-	return "^(" + strings.Join(names, "|") + ")"
+	return names
 }
