@@ -12,6 +12,7 @@ import (
 
 	"praetor/api/filter"
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 )
 
 // obvious is a filter that is evaluated over the JSON of an answer's element, as
@@ -258,7 +259,7 @@ func randomInstance(r *rand.Rand) catalog.Instance {
 func TestFilterAgreesWithJSON(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	held := 0
-	const rounds = 20000
+	rounds := testdepth.Pick(500, 4000, 20000)
 	for range rounds {
 		f, i := randomFilter(r, 3), randomInstance(r)
 		keep, err := filter.New(f.text(), entryFields)
@@ -295,7 +296,7 @@ func TestFilterAgreesWithJSON(t *testing.T) {
 func TestFlatAndNestedFiltersAgree(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	flat := strings.NewReplacer("Node.Node", "Node", "Node.Address", "Address", "Node.Meta", "NodeMeta", "Service.", "Service")
-	for tried := 0; tried < 3000; {
+	for tried := 0; tried < testdepth.Pick(300, 3000, 3000); {
 		f, i := randomFilter(r, 2), randomInstance(r)
 		if strings.Contains(f.text(), "Checks") {
 			continue

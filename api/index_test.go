@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -185,7 +186,7 @@ func (h *history) observe(list []*reading, did string) {
 // misses nothing; and as long as nothing was forgotten or replaced, it does not
 // wake for nothing either.
 func TestIndexChangesWithAnswerAndNeverDecreases(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range testdepth.Pick[uint64](1, 2, 5) {
 		h := &history{world: newWorld(), t: t, rng: rand.New(rand.NewPCG(seed, 2)), ids: []string{"none"}}
 		list := readings()
 		for _, r := range list { // an absent answer is no change

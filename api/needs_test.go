@@ -19,6 +19,7 @@ import (
 	"praetor/api/apitest"
 	"praetor/internal/access"
 	"praetor/internal/acl"
+	"praetor/internal/dev/testdepth"
 )
 
 // guarded returns a world with access control.
@@ -168,6 +169,7 @@ func rulesFor(rights []string, weak int) (text string) {
 }
 
 func TestEveryRouteNeedsJustItsRights(t *testing.T) {
+	testdepth.SkipIfShort(t, "builds a fresh state for every route and token")
 	for need, requests := range needed {
 		for _, request := range requests {
 			for _, allow := range []bool{false, true} {
@@ -247,7 +249,7 @@ func TestAListIsThatOfAClusterWithoutTheHiddenThings(t *testing.T) {
 	lists := strings.Fields(`kv/?recurse kv/?keys kv/?keys&separator=/ catalog/nodes catalog/services catalog/service/a catalog/node/a catalog/node-services/b
 		coordinate/nodes health/service/b health/checks/a health/node/a health/state/any internal/ui/nodes internal/ui/services
 		session/list session/node/c query event/list agent/services`)
-	for seed := range uint64(40) {
+	for seed := range testdepth.Pick[uint64](4, 40, 40) {
 		rng, hidden, rules := rand.New(rand.NewPCG(seed, 0)), map[string]bool{}, ""
 		for _, thing := range strings.Fields("node:a node:b service:a service:b key:a/a key:a/b key:b/a key:b/b session:c query:a query:b event:a event:b") {
 			if hidden[thing] = rng.IntN(3) == 0; hidden[thing] {

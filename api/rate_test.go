@@ -22,12 +22,15 @@ func TestBucketEnforcesRate(t *testing.T) {
 				in = append(in, now)
 			}
 		}
-		for i := range in {
-			for j := i; j < len(in); j++ {
-				most := rate*rateBurst + rate*in[j].Sub(in[i]).Seconds() + 1e-6
-				if n := j - i + 1; float64(n) > most {
-					t.Fatalf("seed %d: %d within %v at %.2f a second", seed, n, in[j].Sub(in[i]), rate)
-				}
+		// Of all windows that end at j, the one that starts at i exceeds the rate the most.
+		i := 0
+		for j := range in {
+			if float64(j-i) < rate*in[j].Sub(in[i]).Seconds() {
+				i = j
+			}
+			most := rate*rateBurst + rate*in[j].Sub(in[i]).Seconds() + 1e-6
+			if n := j - i + 1; float64(n) > most {
+				t.Fatalf("seed %d: %d within %v at %.2f a second", seed, n, in[j].Sub(in[i]), rate)
 			}
 		}
 		refused := b.over.Load()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"praetor/api/client"
+	"praetor/internal/dev/testdepth"
 	"praetor/kv"
 )
 
@@ -452,7 +453,7 @@ func TestOneUnansweredRenewalDoesNotLoseLock(t *testing.T) {
 // Under any faults, never do two believe that they hold a lock, and never more
 // than n that they hold a slot.
 func TestSemaphoreNeverHasTooManyHolders(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testdepth.Pick[uint64](2, 10, 40) {
 		for _, n := range []int{1, 2} {
 			synctest.Test(t, func(t *testing.T) { crowd(t, seed, n) })
 		}

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/local"
 )
 
@@ -21,6 +22,7 @@ func validated(t *testing.T, name string) (int, string) {
 }
 
 func TestValidateAgreesWithTheAgent(t *testing.T) {
+	testdepth.SkipIfShort(t, "validates 16,000 services")
 	services := make([]string, local.MaxServices+2)
 	for i := range services {
 		services[i] = fmt.Sprintf(`{"name": "s%d"}`, i)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/config"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network/memnet"
 )
@@ -41,6 +42,7 @@ func (l *syncLog) Write(b []byte) (int, error) {
 
 // inSites runs f with server 1 as dc1 and server 2, named b, as dc2.
 func inSites(t *testing.T, name string, f func(s *sites), flags ...string) {
+	testdepth.SkipIfShort(t, "runs several datacenters of whole agents")
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &memCluster{t: t, net: memnet.New(1), hosts: map[int]*memnet.Host{}, agents: map[int]*Agent{}, flags: flags}

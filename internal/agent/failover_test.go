@@ -4,12 +4,15 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -19,6 +22,7 @@ import (
 
 	"praetor/internal/agent/config"
 	"praetor/internal/agent/pki"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/entropy"
 	"praetor/internal/lib/network/memnet"
 )
@@ -47,7 +51,12 @@ func memAddr(n int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, byte(
 
 // inMemCluster runs f once for each of a few seeds. Even seeds use TLS.
 func inMemCluster(t *testing.T, name string, f func(c *memCluster)) {
+	testdepth.SkipIfShort(t, "runs a cluster of whole agents")
 	for seed := 1; seed <= 2; seed++ {
+		// Below full depth, each case runs with one seed, chosen by its name.
+		if !testdepth.Full() && int(crc32.ChecksumIEEE([]byte(t.Name()+name))%2) != seed%2 {
+			continue
+		}
 		t.Run(fmt.Sprintf("%s/seed %d", name, seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &memCluster{t: t, seed: seed, net: memnet.New(uint64(seed)), hosts: map[int]*memnet.Host{}, agents: map[int]*Agent{}}
@@ -232,9 +241,14 @@ func TestFailoverAfterLeaderFault(t *testing.T) {
 		{"read", "GET", "/v1/kv/a?consistent&dc=dc1", "", 0},
 		{"dns", "DNS", "n1.node.dc1.consul.", "", 0},
 	}
-	for name, fault := range leaderFaults {
-		for _, path := range []string{"client-leader", "client-follower", "follower", "dc2-leader"} {
-			for _, r := range requests {
+	for i, name := range slices.Sorted(maps.Keys(leaderFaults)) {
+		fault := leaderFaults[name]
+		for j, path := range []string{"client-leader", "client-follower", "follower", "dc2-leader"} {
+			for k, r := range requests {
+				// Below full depth, cover every pair of fault, path and request, but not every triple.
+				if !testdepth.Full() && (i+j)%len(requests) != k {
+					continue
+				}
 				inMemCluster(t, name+"/"+path+"/"+r.name, func(c *memCluster) {
 					leader, via := c.roles()
 					switch follower := via; path {

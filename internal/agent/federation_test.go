@@ -9,6 +9,7 @@ import (
 
 	"praetor/internal/agent/config"
 	"praetor/internal/dev/loopback"
+	"praetor/internal/dev/testdepth"
 	"praetor/swim"
 )
 
@@ -66,6 +67,7 @@ func (w *world) must(err error) {
 }
 
 func TestTheServersOfADatacenterJoinAndLeaveTheOthersTogether(t *testing.T) {
+	testdepth.SkipIfShort(t, "runs several datacenters of whole agents")
 	w := world{t, loopback.Net(t), map[int]string{}}
 	s1 := w.start(1, "-bootstrap")
 	s2 := w.start(2, "-serf-wan-port=9302", "-retry-join="+w.net+"1")

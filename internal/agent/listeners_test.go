@@ -23,6 +23,7 @@ import (
 	"praetor/internal/agent/transport/mux"
 	"praetor/internal/agent/trust"
 	"praetor/internal/dev/loopback"
+	"praetor/internal/dev/testdepth"
 	"praetor/swim"
 	"praetor/swim/keyring"
 )
@@ -182,6 +183,7 @@ func (f *fortress) serverPort(m machine) map[string]http.RoundTripper {
 // TestEveryRouteOnEveryListener backs the threat model in docs/manual/security.md. What
 // it expects is written down here, apart from the route table.
 func TestEveryRouteOnEveryListener(t *testing.T) {
+	testdepth.SkipIfShort(t, "sends thousands of requests")
 	f := newFortress(t)
 	for name, via := range f.userListeners() {
 		f.walk(name, via, nil)

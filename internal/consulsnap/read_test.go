@@ -15,6 +15,7 @@ import (
 
 	"praetor/api/archive"
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 	"praetor/kv"
 )
 
@@ -73,6 +74,9 @@ func decodeResponses(t testing.TB, name string, v any) {
 func TestSamplesAreTakenOver(t *testing.T) {
 	for _, name := range []string{"small", "acl", "many"} {
 		t.Run(name, func(t *testing.T) {
+			if name == "many" {
+				testdepth.SkipIfShort(t, "compares 2,000 keys")
+			}
 			state, want := sample(t, name)
 			s, err := Read(state)
 			if err != nil {

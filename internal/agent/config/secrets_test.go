@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // publicText are the names of the keys whose text a message may repeat. A new
@@ -83,6 +85,7 @@ func TestNoMessageRepeatsASecretKeysValue(t *testing.T) {
 }
 
 func TestNoMessageRepeatsACredentialUnderAnyKey(t *testing.T) {
+	testdepth.SkipIfShort(t, "loads several configurations for every key")
 	eachKey(defaults().keys(), nil, func(path []string, s setting) {
 		for _, value := range []string{"ftp://me:sesame@db/?token=sesame", "provider=aws secret_access_key=sesame"} {
 			plant(t, path, value, "sesame", `KEY = "VALUE"`, `KEY = ["VALUE"]`)

@@ -11,6 +11,7 @@ import (
 
 	"praetor/internal/agent/loop"
 	"praetor/internal/dev/loopback"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/network"
 	"praetor/swim"
 )
@@ -83,7 +84,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // A hundred members on real sockets must find each other. One is killed; all
 // others must notice, and must not believe that any other member has failed.
 func TestAHundredMembersOnRealSockets(t *testing.T) {
-	const n = 100
+	n := testdepth.Pick(25, 100, 100)
 	log := slog.New(slog.DiscardHandler)
 	prefix := loopback.Net(t)
 	began := time.Now()
