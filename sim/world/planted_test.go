@@ -20,7 +20,7 @@ import (
 
 // mustBreak plays a scenario until a rule breaks, with one seed after the
 // other, and returns how many it took. It must be the rule that is meant.
-func mustBreak(t *testing.T, rule, text string, tamper Tamper) {
+func mustBreak(t *testing.T, rule, text string, tamper Tamper) (explanationLines int) {
 	t.Helper()
 	sc, err := scenario.Parse("planted", text)
 	if err != nil {
@@ -40,11 +40,11 @@ func mustBreak(t *testing.T, rule, text string, tamper Tamper) {
 				t.Errorf("the failure does not say how to see it again: %v", f)
 			}
 			t.Logf("seed %d: %v", seed, f)
-			mustExplain(t, sc, o)
-			return
+			return mustExplain(t, sc, o)
 		}
 	}
 	t.Errorf("%q was never broken in 50 runs", rule)
+	return 0
 }
 
 const busy = `
@@ -77,15 +77,17 @@ wait 3s
 }
 
 func TestAnEntryChangedOnItsWayShowsAsAnotherEntryAtItsIndex(t *testing.T) {
-	mustBreak(t, "state machine safety", busy, func(to string, _ time.Duration, b *server.PeerBody) {
-		if b.Raft == nil || to != "n3" {
-			return
-		}
-		if a, ok := b.Raft.Body.(raft.AppendRequest); ok && len(a.Entries) > 0 && a.Entries[0].Kind == raft.EntryCommand {
-			data := a.Entries[0].Data
-			data[len(data)-1] ^= 1
-		}
-	})
+	mustBreak(t, "state machine safety", busy, corruptEntry)
+}
+
+func corruptEntry(to string, _ time.Duration, b *server.PeerBody) {
+	if b.Raft == nil || to != "n3" {
+		return
+	}
+	if a, ok := b.Raft.Body.(raft.AppendRequest); ok && len(a.Entries) > 0 && a.Entries[0].Kind == raft.EntryCommand {
+		data := a.Entries[0].Data
+		data[len(data)-1] ^= 1
+	}
 }
 
 func TestAWriteThatIsForgottenShowsWhenItsTimeIsUp(t *testing.T) {
@@ -133,19 +135,23 @@ func TestALogThatEndsBeforeAnAcknowledgedWriteShows(t *testing.T) {
 }
 
 func TestARefusalThatIsALieShows(t *testing.T) {
-	mustBreak(t, "a refused write changes nothing", busy, func(_ string, _ time.Duration, b *server.PeerBody) {
-		if b.Reply != nil && b.Reply.Code == 0 {
-			b.Reply.Code = 2 // busy
-		}
-	})
+	mustBreak(t, "a refused write changes nothing", busy, falseRejection)
+}
+
+func falseRejection(_ string, _ time.Duration, b *server.PeerBody) {
+	if b.Reply != nil && b.Reply.Code == 0 {
+		b.Reply.Code = 2 // busy
+	}
 }
 
 func TestAnAcknowledgementOfAnotherIndexShows(t *testing.T) {
-	mustBreak(t, "what is acknowledged is committed", busy, func(_ string, _ time.Duration, b *server.PeerBody) {
-		if b.Reply != nil {
-			b.Reply.Result.Index++
-		}
-	})
+	mustBreak(t, "what is acknowledged is committed", busy, wrongIndex)
+}
+
+func wrongIndex(_ string, _ time.Duration, b *server.PeerBody) {
+	if b.Reply != nil {
+		b.Reply.Result.Index++
+	}
 }
 
 func TestQuietFindsAnIsolatedServer(t *testing.T) {
@@ -379,12 +385,13 @@ func TestAPromiseThatTheDiskDoesNotHoldShows(t *testing.T) {
 	}
 }
 
-// TestExplanationsAreShort is the last of the tests that plant bugs: the median
-// of their explanations has at most 30 lines, each of which is one thing that
-// happened on a host.
+// TestExplanationsAreShort checks that the median explanation of a few planted bugs
+// has at most 30 lines. mustExplain limits the length of every explanation.
 func TestExplanationsAreShort(t *testing.T) {
-	if len(explained) == 0 {
-		t.Skip("the tests before it did not run")
+	explained := []int{
+		mustBreak(t, "state machine safety", busy, corruptEntry),
+		mustBreak(t, "a refused write changes nothing", busy, falseRejection),
+		mustBreak(t, "what is acknowledged is committed", busy, wrongIndex),
 	}
 	slices.Sort(explained)
 	m := explained[len(explained)/2]
