@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
 
@@ -13,7 +14,8 @@ func TestBatchWakesWaitersWhoseIndexChanged(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	s, qs := New(), questions()
 	woken := 0
-	for index := uint64(0); index < 3000; {
+	commands := testdepth.Pick(300, 1200, 3000)
+	for index := uint64(0); index < uint64(commands); {
 		for _, q := range qs {
 			q.w = radix.NewWaiter(nil)
 			_, q.index = q.ask(s, q.w)
@@ -46,7 +48,7 @@ func TestBatchWakesWaitersWhoseIndexChanged(t *testing.T) {
 		}
 		all.Stop()
 	}
-	if woken < 1000 {
+	if woken < commands/3 {
 		t.Errorf("only %d woke: the test says little", woken)
 	}
 }

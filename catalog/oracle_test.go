@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 	"praetor/swim/coordinate"
 )
@@ -252,7 +253,8 @@ func TestStateAgreesWithANaiveCatalog(t *testing.T) {
 		q.answer, q.index = q.ask(s, q.w)
 	}
 	outcomes := map[bool]int{}
-	for index := uint64(1); index <= 12_000; index++ {
+	commands := testdepth.Pick(300, 2400, 12_000)
+	for index := uint64(1); index <= uint64(commands); index++ {
 		c := randomCommand(rng, index)
 		txn := s.Txn()
 		if rng.IntN(50) == 0 { // it is no command of its own, but a part of others
@@ -282,7 +284,7 @@ func TestStateAgreesWithANaiveCatalog(t *testing.T) {
 			}
 		}
 	}
-	if outcomes[false] < 1000 {
+	if outcomes[false] < commands/12 {
 		t.Errorf("only %d commands were refused: the test says little", outcomes[false])
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/internal/address"
+	"praetor/internal/dev/testdepth"
 )
 
 // catalogOf returns a source for dc2 that has the node and its services.
@@ -87,6 +88,7 @@ func tagsOf(set, owner int) map[string]catalog.ServiceAddress {
 }
 
 func TestAllRecordTypesAgreeForEveryTaggedAddress(t *testing.T) {
+	testdepth.SkipIfShort(t, "it tries 1,536 combinations of addresses")
 	for set := range 128 {
 		for _, own := range []string{"", "10.2.0.1", "fd02::1"} {
 			for _, sets := range [][2]int{{set, 0}, {0, set}, {set, set}, {63, set}} {

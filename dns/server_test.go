@@ -18,6 +18,7 @@ import (
 	"github.com/miekg/dns"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 )
 
 // startServer runs a server on a free port until the test ends.
@@ -322,6 +323,7 @@ func TestAMalformedMessageOverTCPIsAFormatError(t *testing.T) {
 // A client that does not read its answers loses its connection after a while.
 // Otherwise a few such clients could lock out all others.
 func TestAClientThatDoesNotReadLosesItsConnection(t *testing.T) {
+	testdepth.SkipIfShort(t, "it fills the buffers of a real socket")
 	many := &ready{Source: newMemory()} // so that answers are long
 	for i := range 4000 {
 		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.%d.%d", i/256, i%256)}

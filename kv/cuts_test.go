@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
 
@@ -32,7 +33,8 @@ func TestACutEqualsItsTombstones(t *testing.T) {
 	rng := rand.New(rand.NewPCG(12, 12))
 	p := twins{New(), New()}
 	cuts, came, tidied := 0, 0, 0
-	for index := uint64(1); index <= 12_000; {
+	commands := testdepth.Pick(1200, 3600, 12_000)
+	for index := uint64(1); index <= uint64(commands); {
 		var batch []Command
 		for range 1 + rng.IntN(3) {
 			c := randomLocking(rng, index, p[0])
@@ -92,7 +94,7 @@ func TestACutEqualsItsTombstones(t *testing.T) {
 			tidied++
 		}
 	}
-	if cuts < 5 || came < 1000 || tidied < 500 {
+	if cuts < 5 || came < commands/12 || tidied < commands/24 {
 		t.Errorf("at most %d cuts at once, %d in all States, tidied %d times: the test says little", cuts, came, tidied)
 	}
 }

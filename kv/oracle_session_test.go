@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
 
@@ -230,7 +231,7 @@ func TestSessionsAgreeWithNaiveOnes(t *testing.T) {
 		l.w = radix.NewWaiter(nil)
 		l.ask(s, l.w)
 	}
-	for index := uint64(1); index <= 10_000; index++ {
+	for index := uint64(1); index <= testdepth.Pick[uint64](400, 2000, 10_000); index++ {
 		txn := s.Txn()
 		if rng.IntN(20) == 0 {
 			node, check := fmt.Sprint("n", 1+rng.IntN(2)), []string{"", "c0", "c1"}[rng.IntN(3)]

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
 
@@ -183,7 +184,7 @@ func TestStateAgreesWithANaiveStore(t *testing.T) {
 		q.ask(s, q.w)
 		questions = append(questions, q)
 	}
-	for index := uint64(1); index <= 10_000; index++ {
+	for index := uint64(1); index <= testdepth.Pick[uint64](500, 3000, 10_000); index++ {
 		c := randomCommand(rng, index, s)
 		txn := s.Txn()
 		ok, err := txn.Apply(index, c)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 )
 
@@ -43,7 +44,7 @@ func restored(index uint64, now, then *State) (want []Entry) {
 
 func TestRestoreReplacesTheKeysAndKeepsTheLocks(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
-	for range 500 {
+	for range testdepth.Pick(25, 150, 500) {
 		now, _ := randomLocks(t, rng)
 		then, _ := randomLocks(t, rng)
 		var saved bytes.Buffer
@@ -97,7 +98,7 @@ func TestRestoreReplacesTheKeysAndKeepsTheLocks(t *testing.T) {
 
 func TestMergeKeepsLockedKeysWhole(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
-	for range 500 {
+	for range testdepth.Pick(25, 150, 500) {
 		now, _ := randomLocks(t, rng)
 		then, _ := randomLocks(t, rng)
 		var saved bytes.Buffer

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 var exhaustive = flag.Bool("exhaustive", false, "search all states of the scopes, which takes two minutes")
@@ -43,12 +45,9 @@ func diskOf(hard Term, terms ...Term) Stored {
 // properties of figure 3, or an invariant of Check. With -exhaustive it
 // searches every state of the scopes, otherwise only the first ones.
 func TestAllInterleavings(t *testing.T) {
-	limit := 50_000
-	switch {
-	case *exhaustive:
+	limit := testdepth.Pick(1000, 10_000, 50_000)
+	if *exhaustive {
 		limit = 20_000_000
-	case testing.Short():
-		limit = 10_000
 	}
 	for _, s := range scopes {
 		t.Run(s.name, func(t *testing.T) {
@@ -149,6 +148,7 @@ func truncatesAlways(r *Raft, m Message) Message {
 
 // TestSearchFindsPlantedBugs shows that the search finds bugs if there are any.
 func TestSearchFindsPlantedBugs(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it tests the search itself, on many states")
 	for _, c := range []struct {
 		name  string
 		plant bug
@@ -179,7 +179,7 @@ func TestMergedStatesBehaveAlike(t *testing.T) {
 	for _, s := range scopes {
 		x := &explorer{scope: s, servers: newServers(s, bug{}), seen: map[state]struct{}{}}
 		first := x.servers.first()
-		for seed := range uint64(30) {
+		for seed := range testdepth.Pick[uint64](1, 5, 30) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
 			at, live := first, [3]*actor{}
 			for i := range live {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // TestRandomSchedules runs clusters of three and five servers. Messages are
@@ -14,10 +16,7 @@ import (
 // transfers and membership changes. After every step the test checks what the
 // paper promises (raft figure 3), and that reads are linearizable.
 func TestRandomSchedules(t *testing.T) {
-	seeds, steps := 60, 3000
-	if testing.Short() {
-		seeds = 10
-	}
+	seeds, steps := testdepth.Pick(10, 60, 60), 3000
 	for seed := range seeds {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			w := newWorld(t, uint64(seed), 3+2*(seed%2))

@@ -3,6 +3,8 @@ package swim
 import (
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // victims runs a group in which trouble happens to one member. It returns the
@@ -30,7 +32,7 @@ func victims(t *testing.T, seed uint64, n int, trouble func(g *group, one *node)
 // A member that was cut off believes that the others are dead, and they have
 // not heard of it. When it comes back, none of them is declared dead.
 func TestReturningMemberGetsNobodyDeclaredDead(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testdepth.Pick[uint64](2, 8, 30) {
 		hurt := victims(t, seed+1, 20, func(g *group, one *node) {
 			g.cut = func(a, b int) bool { return a == one.host || b == one.host }
 			g.run(10*time.Second + time.Duration(g.rng.Int64N(int64(80*time.Second))))

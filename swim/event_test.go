@@ -10,12 +10,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // An event is accepted at most once, even if it is repeated, delayed or
 // reordered. Until the memory is full, every event is accepted.
 func TestEventIsAcceptedAtMostOnce(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testdepth.Pick[uint64](3, 10, 20) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		p := fuzzPool(t)
 		total := maxEvents/2 + rng.IntN(2*maxEvents)

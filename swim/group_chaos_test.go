@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // chaos runs a group of twelve for three minutes with crashes, restarts at
@@ -69,7 +71,7 @@ func (g *group) restartDown() {
 // others within a few minutes, whatever happened before. After that nothing
 // changes.
 func TestAllViewsAgreeAfterChaos(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range testdepth.Pick[uint64](1, 4, 12) {
 		g := chaos(t, seed)
 		// A join fails if the node was cut off or all nodes that it asked are down.
 		// A real driver tries again, and so does this test.
@@ -133,7 +135,7 @@ func TestSameSeedGivesTheSameRun(t *testing.T) {
 // All members declare a dead one dead, at the latest after one round of probes
 // and the longest suspicion. They declare no other member dead.
 func TestDeadMembersAreDeclaredDeadInTime(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range testdepth.Pick[uint64](2, 10, 10) {
 		g := newGroup(t, seed)
 		g.settled(20)
 		g.run(10 * time.Second)

@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // The tests in this file are named after what lifeguard says: Dadgar,
@@ -99,6 +101,7 @@ func TestEventsThatMoveTheLocalHealthMultiplier(t *testing.T) {
 // Lifeguard prevent nearly all of these false positives. The test counts
 // failures of members that were healthy all the time.
 func TestStalledMembersCauseFewFalsePositives(t *testing.T) {
+	testdepth.SkipIfShort(t, "it compares many runs of 32 members")
 	falsePositives := func(disable Disable) (count int) {
 		for seed := range uint64(3) {
 			g := newGroup(t, seed)
@@ -131,6 +134,7 @@ func TestStalledMembersCauseFewFalsePositives(t *testing.T) {
 // lifeguard V: a real failure is declared nearly as early as in SWIM, because
 // confirmations arrive quickly.
 func TestFailureIsDeclaredNearlyAsFastAsBySWIM(t *testing.T) {
+	testdepth.SkipIfShort(t, "it compares many runs of 32 members")
 	latency := func(disable Disable) time.Duration {
 		var total time.Duration
 		for seed := range uint64(10) {

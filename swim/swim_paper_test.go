@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // The tests in this file are named after what the paper says: swim is Das,
@@ -22,7 +24,7 @@ func plain(c *Config) {
 // average, whatever n is. The test counts the period in which the probe
 // begins. Its result is known at the end of that period.
 func TestFirstDetectionTakesOnePoint58Periods(t *testing.T) {
-	for _, n := range []int{8, 16, 32, 64, 128} {
+	for _, n := range []int{8, 16, 32, 64, 128}[:testdepth.Pick(1, 3, 5)] {
 		periods, trials := 0.0, 40+1200/n
 		g := newGroup(t, uint64(n))
 		g.conf = plain
@@ -59,7 +61,7 @@ func TestFirstDetectionTakesOnePoint58Periods(t *testing.T) {
 // group. In a protocol period it sends a ping and an ack, and receives as
 // many.
 func TestMessageLoadPerMemberIsConstant(t *testing.T) {
-	for _, n := range []int{8, 16, 55, 128} {
+	for _, n := range []int{8, 16, 55, 128}[:testdepth.Pick(2, 3, 4)] {
 		g := newGroup(t, 3)
 		g.conf = plain
 		g.settled(n)
@@ -75,7 +77,7 @@ func TestMessageLoadPerMemberIsConstant(t *testing.T) {
 // swim 4.1: infection-style dissemination reaches all members in O(log n)
 // protocol periods, by pings and acks alone.
 func TestDisseminationReachesEveryoneInLogPeriods(t *testing.T) {
-	for _, n := range []int{8, 32, 128} {
+	for _, n := range []int{8, 32, 128}[:testdepth.Pick(1, 2, 3)] {
 		worst := time.Duration(0)
 		g := newGroup(t, uint64(n))
 		// With the default multiplier about one update in a hundred misses a member,
@@ -222,6 +224,7 @@ func TestUpdateIsSentAtMostLambdaLogNTimes(t *testing.T) {
 // ack is lost, and each of the k indirect ones too. That is (1-q^2)(1-q^4)^k
 // if q is the probability of timely delivery.
 func TestProbabilityThatAProbeFails(t *testing.T) {
+	testdepth.SkipIfShort(t, "it needs thousands of probes")
 	for _, c := range []struct {
 		q float64
 		k int
@@ -230,7 +233,7 @@ func TestProbabilityThatAProbeFails(t *testing.T) {
 		g.conf = func(cfg *Config) { plain(cfg); cfg.IndirectChecks = c.k; cfg.SuspicionMult = 1000 }
 		g.settled(24)
 		g.loss = 1 - c.q
-		g.run(500 * time.Second)
+		g.run(testdepth.Pick[time.Duration](200, 200, 500) * time.Second)
 		var sent, failed float64
 		for _, n := range g.nodes {
 			s := n.pool.Stats()

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // The random tests choose the layout. These cases need particular ones.
 func TestProceduresInChosenLayouts(t *testing.T) {
+	testdepth.SkipIfShort(t, "each case runs a cluster of whole agents")
 	two := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
 	secure := layout{Servers: []int{3, 1}, Encryption: "certificates", DownPolicy: "deny", WAN: 5 * time.Millisecond}
 	three := layout{Servers: []int{3}, Encryption: "none", LAN: time.Millisecond}
@@ -50,7 +53,7 @@ func TestProceduresInChosenLayouts(t *testing.T) {
 		{"weaker gossip and TLS", secure, 1, forgetVerification},
 		{"initial TTL status", layout{Servers: []int{1}, Encryption: "none"}, 8, restartBeforeReport},
 	} {
-		for seed := range c.seeds {
+		for seed := range testdepth.Pick(1, 1, c.seeds) {
 			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
 				r := simulate(t, seed, c.layout, func(o *operator) {
 					o.setUp()

@@ -1,6 +1,7 @@
 package faulttest
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -14,11 +15,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 var (
 	fromFlag  = flag.Uint64("from", 1, "the first seed")
-	seedsFlag = flag.Uint64("seeds", 12, "how many seeds to run")
+	seedsFlag = flag.Uint64("seeds", 0, "how many seeds to run; 0 lets the test depth decide")
 	logsFlag  = flag.Bool("logs", false, "print the agents' logs")
 	faultFlag = flag.String("fault", "", "inject only the faults whose names contain this text")
 )
@@ -33,10 +36,8 @@ func TestMain(m *testing.M) {
 }
 
 func TestRandomFaults(t *testing.T) {
-	seeds := *seedsFlag
-	if testing.Short() {
-		seeds = min(seeds, 2)
-	}
+	testdepth.SkipIfShort(t, "each seed takes seconds")
+	seeds := cmp.Or(*seedsFlag, testdepth.Pick[uint64](1, 1, 12))
 	for seed := *fromFlag; seed < *fromFlag+seeds; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))

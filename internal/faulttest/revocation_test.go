@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"praetor/internal/agent/pki"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/network"
 )
 
@@ -23,6 +24,7 @@ import (
 const closeBound = 2 * time.Second
 
 func TestRevocation(t *testing.T) {
+	testdepth.SkipIfShort(t, "each case runs a cluster of whole agents")
 	keyed := layout{Servers: []int{3}, Encryption: "key", LAN: time.Millisecond}
 	two := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
 	certs := layout{Servers: []int{3}, Encryption: "certificates"}
@@ -44,7 +46,7 @@ func TestRevocation(t *testing.T) {
 		{"certificate expires", certs, 1, expireCertificateInUse},
 		{"token deleted after an outage", tokens, 1, deleteTokenAfterOutage},
 	} {
-		for seed := range c.seeds {
+		for seed := range testdepth.Pick(1, 1, c.seeds) {
 			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
 				r := simulate(t, seed, c.layout, func(o *operator) {
 					o.setUp()

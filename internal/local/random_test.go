@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 )
 
 // The test adds, removes and reports at random. Calls fail, take long, or take
@@ -15,7 +16,7 @@ import (
 // data. Once the trouble is over, the catalog must hold exactly what the agent
 // wants.
 func TestTheCatalogAgreesAfterAllTroubleIsOver(t *testing.T) {
-	for seed := range uint64(120) {
+	for seed := range testdepth.Pick[uint64](5, 30, 120) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { runRandom(t, seed) })
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/state"
 )
 
@@ -135,6 +136,7 @@ func TestOneNewServerTakesOnePlace(t *testing.T) {
 }
 
 func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
+	testdepth.SkipIfShort(t, "it simulates many minutes")
 	for name, c := range map[string]struct {
 		founders, added, dead int
 		leaderDies            bool // it is one of the dead
@@ -197,6 +199,7 @@ func TestDeadServerIsTakenOutWhenItHasBeenDeadForLong(t *testing.T) {
 }
 
 func TestDeadServersStay(t *testing.T) {
+	testdepth.SkipIfShort(t, "it simulates many minutes")
 	for name, change := range map[string]func(*state.AutopilotConfig){
 		"if cleanup is off":                        func(c *state.AutopilotConfig) { c.CleanupDeadServers = false },
 		"if fewer than MinQuorum would be healthy": func(c *state.AutopilotConfig) { c.MinQuorum = 3 },
@@ -214,6 +217,7 @@ func TestDeadServersStay(t *testing.T) {
 
 // Four voters of which two answer could not commit the change, nor anything.
 func TestDeadServersAreTakenOutOneAtATimeAndNeverBelowAQuorum(t *testing.T) {
+	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 5, expecting(5))
 	l := g.leader()
 	g.step(time.Second)

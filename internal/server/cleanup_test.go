@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 	"praetor/kv"
@@ -13,6 +14,7 @@ import (
 // A deletion of very many keys is done at once. Who waited for one of them is
 // woken soon, and the memory is given back, without another write.
 func TestWhatALargeDeletionLeavesToDoIsDone(t *testing.T) {
+	testdepth.SkipIfShort(t, "it writes thousands of keys")
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	l := g.leader()
 	const keys = state.WakeSlice + 1000

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/radix"
 	"praetor/internal/state"
 )
@@ -74,6 +75,7 @@ func TestNodeRegisteredByHandIsLeftAlone(t *testing.T) {
 }
 
 func TestReconcilingAQuietGroupWritesNothing(t *testing.T) {
+	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	g.step(time.Second)
@@ -222,6 +224,7 @@ func TestARefusedCorrectionDoesNotFillTheLog(t *testing.T) {
 
 // A node that died before any of the servers was started leaves the catalog in the end.
 func TestNodeThatGossipNeverKnewLeavesTheCatalog(t *testing.T) {
+	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap, c.Gossip.ReapAfter = true, time.Hour })
 	g.do(g.leader(), state.RegisterCommand(catalog.Registration{
 		Node:   catalog.Node{ID: "id-9", Node: "lost", Address: "10.9.9.9"},

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/kv"
 )
 
@@ -17,7 +18,7 @@ func TestTimersAgreeWithAMap(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	ts, due := newTimers(), map[string]time.Duration{}
 	state, now := kv.New(), time.Duration(0)
-	for index := uint64(1); index < 20_000; index++ {
+	for index := uint64(1); index < testdepth.Pick[uint64](1000, 5000, 20_000); index++ {
 		now += time.Duration(rng.IntN(50)) * time.Millisecond
 		id := fmt.Sprint("s", rng.IntN(400))
 		cmd := kv.Command{Op: kv.OpSessionDestroy, Session: id}

@@ -12,6 +12,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 	"praetor/kv"
 )
 
@@ -46,7 +47,7 @@ func without(lines []string, words ...string) []string {
 
 func TestARestoredBackupHasAllButWhoLived(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
-	for i := range 300 {
+	for i := range testdepth.Pick(20, 100, 300) {
 		now, then := randomView(t, r), randomView(t, r)
 		if then.Autopilot.ModifyIndex == 0 {
 			now.Autopilot = Autopilot{} // what was never set leaves what is

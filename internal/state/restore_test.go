@@ -14,6 +14,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 	"praetor/kv"
 )
 
@@ -132,7 +133,7 @@ func randomView(t *testing.T, r *rand.Rand) *View {
 
 func TestRestoreMakesAnyStateThatOfAnyOther(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	for i := range 500 {
+	for i := range testdepth.Pick(20, 100, 500) {
 		now, then := randomView(t, r), randomView(t, r)
 		if then.Autopilot.ModifyIndex == 0 {
 			now.Autopilot = Autopilot{} // what was never set leaves what is

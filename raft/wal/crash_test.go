@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/raft"
 	"praetor/raft/wal"
 	"praetor/sim/disk"
@@ -54,6 +55,7 @@ func (r *rig) syncStep() error { return r.sync() }
 // can leave at that moment. Nothing that was synced may be missing, and nothing
 // may appear that was not written.
 func TestEveryCrashStateOfAShortHistoryRecovers(t *testing.T) {
+	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	seen := everyCrashState(t, 1024, history)
 	for _, what := range []string{
 		"cut off an unfinished write",
@@ -86,6 +88,7 @@ func growth(r *rig) []func() error {
 // A crash between the growth of a segment and the next sync may keep the new
 // size, or the records, or both.
 func TestEveryCrashStateOfAGrowingSegmentRecovers(t *testing.T) {
+	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	seen := everyCrashState(t, 1<<20, growth)
 	for _, what := range []string{
 		"cut off an unfinished write",
@@ -231,7 +234,7 @@ func nameFault(k disk.OpKind) disk.FaultKind {
 // agree with the model.
 func TestRandomHistoriesAgreeWithTheModel(t *testing.T) {
 	total := disk.Stats{}
-	for seed := range uint64(150) {
+	for seed := range testdepth.Pick[uint64](12, 36, 150) {
 		r := newRig(t, 512<<(seed%6)) // with those above 1024, segments that grow
 		rng := rand.New(rand.NewPCG(seed, 0))
 		faults := disk.Random(rand.New(rand.NewPCG(seed, 1)), disk.Rates{EIO: .01, Full: .01, FailedSync: .02})

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/raft"
 	"praetor/raft/wal"
 	"praetor/sim/disk"
@@ -65,6 +66,7 @@ func ends(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
 // missing or different afterwards: Open reports the damage, or it has no
 // effect, because the bit is not used or the log can replace it.
 func TestNoFlippedBitLooksLikeATornWrite(t *testing.T) {
+	testdepth.SkipIfShort(t, "it flips every bit of the log")
 	r := lived(t)
 	files := r.files()
 	named, harmless := 0, make(map[string]int)

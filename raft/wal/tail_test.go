@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/raft"
 	"praetor/raft/wal"
 	"praetor/sim/disk"
@@ -68,6 +69,7 @@ func (s stages) open(t *testing.T, content []byte) (raft.Stored, []wal.Repair, e
 // complete, and reports the cut. Only the head must be complete, because a
 // segment gets its name after that.
 func TestATruncatedLastSegmentKeepsEveryWholeRecord(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it truncates the file at every byte")
 	s := newStages(t)
 	for n := range s.files[s.name] {
 		got, repairs, err := s.open(t, s.files[s.name][:n])
@@ -247,6 +249,7 @@ func TestADamagedHeaderDoesNotLookLikeGarbage(t *testing.T) {
 // A crash may come at any moment of a repair. The next start repeats or
 // continues the repair, and finds the same records.
 func TestAnInterruptedRepairIsRepeated(t *testing.T) {
+	testdepth.SkipIfShort(t, "it recovers from every crash state")
 	s := newStages(t)
 	whole := s.files[s.name]
 	end, last := s.ends[len(s.ends)-1], s.held[len(s.held)-1]

@@ -17,6 +17,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim"
 )
 
@@ -60,6 +61,7 @@ func TestEveryBugStillApplies(t *testing.T) {
 // Each bug is checked by itself, against the packages that the compiler has
 // made of the code without it: that takes milliseconds, and a build seconds.
 func TestEveryBugCompiles(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it type-checks a package for each bug")
 	all := withBlind(t)
 	c := newCompiler(t, all)
 	for _, b := range all {
@@ -90,6 +92,7 @@ type compiler struct {
 
 func newCompiler(t *testing.T, all []Bug) *compiler {
 	t.Helper()
+	testdepth.SkipIfShort(t, "it runs the go command")
 	var dirs []string
 	for _, b := range all {
 		for _, e := range b.Edits {
@@ -152,6 +155,7 @@ func (c *compiler) parse(file, text string) (*ast.File, error) {
 
 // All bugs that change no more than the bodies of functions are in one program.
 func TestMostBugsCanBeMerged(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs the go command")
 	all := mustAll(t)
 	files, alone, err := merge(all, readModule)
 	if err != nil {
@@ -273,6 +277,7 @@ func TestTheKillMatrixHasAllBugs(t *testing.T) {
 
 // TestEveryStoryEndsWellWithoutTheBug: a story that fails by itself shows nothing.
 func TestEveryStoryEndsWellWithoutTheBug(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs a scenario for each bug")
 	for _, b := range mustAll(t) {
 		if b.Story == "" {
 			continue

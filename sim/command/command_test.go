@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
 )
@@ -90,6 +91,7 @@ func TestAFileThatFailsSaysHowToSeeItAgain(t *testing.T) {
 }
 
 func TestASearchSumsUp(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs random scenarios")
 	out, err := run("search", "-seeds", "2", "-twice")
 	if err != nil || !strings.Contains(out, "\n2 seeds, ") || !strings.HasSuffix(out, "x), 0 mismatches, 0 failures\n") {
 		t.Errorf("%v: %s", err, out)
@@ -121,9 +123,10 @@ func TestTableIsListedAndFound(t *testing.T) {
 // TestTheNumberOfWorkersChangesNothing: a search on many cores finds what it
 // finds on one.
 func TestTheNumberOfWorkersChangesNothing(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs random scenarios")
 	var outputs []string
 	for _, workers := range []string{"1", "3"} {
-		out, err := run("search", "-seeds", "6", "-json", "-workers", workers)
+		out, err := run("search", "-seeds", testdepth.Pick("2", "2", "6"), "-json", "-workers", workers)
 		if err != nil {
 			t.Fatal(err)
 		}

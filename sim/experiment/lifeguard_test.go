@@ -3,11 +3,14 @@ package experiment
 import (
 	"testing"
 	"time"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // TestLifeguardTakesNearlyAllFalsePositivesAway: the condition of which the table
 // has many, once, and each variant of the paper.
 func TestLifeguardTakesNearlyAllFalsePositivesAway(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it simulates 32 members for each variant")
 	cond := slowCondition{slow: 4, blocked: 8 * time.Second, awake: time.Millisecond}
 	var of []slowness
 	for _, v := range variants {

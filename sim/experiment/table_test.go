@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"praetor/internal/dev/script"
+	"praetor/internal/dev/testdepth"
 	"time"
 
 	"praetor/sim/kernel"
@@ -13,11 +14,15 @@ import (
 // TestTables: a table shows what its golden file does, with fewer trials than
 // the command makes.
 func TestTables(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs hundreds of trials")
 	for _, table := range Tables {
 		if table.Trials < 50 {
 			continue // nothing can be taken away from it; it has a test of its own
 		}
 		t.Run(table.Name, func(t *testing.T) {
+			if table.Name == "swim-detection" || table.Name == "swim-load" {
+				testdepth.SkipUnlessFull(t, "it simulates large groups for a long time")
+			}
 			t.Parallel()
 			var got bytes.Buffer
 			table.Write(&got, table.Trials/50)
@@ -49,6 +54,7 @@ func TestMediansAreThosePublished(t *testing.T) {
 // TestCoordinatesAreAsAccurateAsPublished: on every terrain, the medians of the
 // mean and of the worst error are within the published bounds.
 func TestCoordinatesAreAsAccurateAsPublished(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs many trials for each topology")
 	for _, place := range terrains() {
 		ours := place.medians(1000)
 		if ours.mean > place.published.mean || ours.worst > place.published.worst {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/command"
 )
 
@@ -73,6 +74,7 @@ func failure(t *testing.T, c checker) string {
 }
 
 func TestALabFailsAsHandedOutAndPassesWithTheRealFunctions(t *testing.T) {
+	testdepth.SkipIfShort(t, "it copies the module for each lab")
 	tmp := t.TempDir() // one folder for all labs, so that the go command compiles less
 	for _, l := range labs {
 		t.Run(l.name, func(t *testing.T) {
@@ -85,10 +87,14 @@ func TestALabFailsAsHandedOutAndPassesWithTheRealFunctions(t *testing.T) {
 			for _, name := range l.scripts { // go test passes if a name matches nothing
 				read(t, filepath.Join(c.dir, l.pkg, "testdata", name+".txt"))
 			}
+			solved := solution(t, l)
+			if !testdepth.Full() {
+				return // compiling takes seconds for each lab
+			}
 			if got := failure(t, c); !strings.Contains(got, "is not written yet") || strings.Contains(got, "goroutine") {
 				t.Errorf("as handed out, it must name a missing function:\n%s", got)
 			}
-			write(t, l.file(c.dir), solution(t, l))
+			write(t, l.file(c.dir), solved)
 			if err := c.checkScripts(t.Context()); err != nil {
 				t.Fatalf("%v:\n%s", err, &out)
 			}
@@ -101,6 +107,7 @@ func TestALabFailsAsHandedOutAndPassesWithTheRealFunctions(t *testing.T) {
 }
 
 func TestAMistakeIsShownOnceWithItsPlace(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it compiles a copy of the module")
 	c := checker{lab: labs[0], dir: filepath.Join(t.TempDir(), "copy"), tmp: t.TempDir()}
 	if err := c.handOut(root, c.dir); err != nil {
 		t.Fatal(err)
@@ -116,6 +123,7 @@ func TestAMistakeIsShownOnceWithItsPlace(t *testing.T) {
 }
 
 func TestAMissingModuleIsNotBlamedOnTheReader(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs the go command")
 	t.Setenv("GOMODCACHE", t.TempDir())
 	t.Setenv("GOPROXY", "off")
 	c := checker{lab: labs[0], dir: root, tmp: t.TempDir()}
@@ -125,6 +133,7 @@ func TestAMissingModuleIsNotBlamedOnTheReader(t *testing.T) {
 }
 
 func TestTheReadersWorkIsKeptAndFoundFromWithin(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs the go command")
 	clone := t.TempDir()
 	if err := copyModule(root, clone); err != nil {
 		t.Fatal(err)

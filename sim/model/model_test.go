@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"praetor/catalog"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/state"
 	"praetor/kv"
 )
@@ -53,7 +54,8 @@ func (r *run) save(write func(*bytes.Buffer) error) []byte {
 
 func TestTheStoresAgreeWithTheModel(t *testing.T) {
 	ends := map[Status]int{}
-	for seed := range uint64(20) {
+	seeds := testdepth.Pick(1, 4, 20)
+	for seed := range uint64(seeds) {
 		r := newRun(t, seed)
 		var backup []byte
 		for n := 1; n <= 600; n++ {
@@ -78,13 +80,13 @@ func TestTheStoresAgreeWithTheModel(t *testing.T) {
 			}
 		}
 	}
-	if ends[Done] < 6000 || ends[Unmet] < 600 || ends[Refused] < 600 {
+	if ends[Done] < 300*seeds || ends[Unmet] < 30*seeds || ends[Refused] < 30*seeds {
 		t.Errorf("the commands end as %v, which leaves one side untested", ends)
 	}
 }
 
 func TestBatchesChangeNoResultAndNoAnswer(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range testdepth.Pick[uint64](1, 3, 10) {
 		r := newRun(t, seed)
 		for range 400 {
 			r.apply(Draw(r.rng, r.view).Encode())

@@ -3,6 +3,7 @@ package random
 import (
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/kernel"
 	"praetor/sim/scenario"
 	"praetor/sim/world"
@@ -30,6 +31,7 @@ func playRoutine(t *testing.T, workload string, draw func(*cluster)) {
 
 // With this many lockers, some always keep a session alive on the node that leaves.
 func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
+	testdepth.SkipIfShort(t, "it simulates 120 lockers")
 	playRoutine(t, "lockers 120 think=1s ttl=6s", func(c *cluster) {
 		c.line("wait 2s")
 		c.agentLeaves()

@@ -1,9 +1,11 @@
 package random
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/scenario"
 	"praetor/sim/world"
 )
@@ -11,43 +13,39 @@ import (
 // TestEverySequenceAndKindIsDrawn: in two thousand seeds each focus comes to all
 // that it is made of.
 func TestEverySequenceAndKindIsDrawn(t *testing.T) {
-	texts := map[Focus]string{}
-	for f := range Focuses {
-		var all strings.Builder
-		for seed := range uint64(2000) {
-			all.WriteString(Scenario(Focus(f), seed).Text)
-		}
-		texts[Focus(f)] = all.String()
-	}
-	for _, word := range []string{
+	testdepth.SkipIfShort(t, "it generates thousands of scenarios")
+	want := map[Focus][]string{All: {
 		"bursts ", "crash", "kill", "isolate", "-> n", "fail=sync", "drift=", "snapshot=", "append=1\n", "loss=", "duplicate=",
 		"joins all", "leave", "resign", "any leads", "any votes", "any appends", "any snapshots", "any starts",
 		"restart longest", "mark a-learner-catches-up", "mark a-follower-needs-a-snapshot", "restores snapshot", "uses the configuration", "keys=1 think=5ms", "isolate leader,n", "agents ", "services ", "lookups ", "lockers ",
 		"wipe n", "at=install", "wait 17m", "catalog-register tea", "servers 4 expect=3", "mix=txn", "fire e1", "queries=1", "keys=12", "mix=stale-watch", "clog all -> it", "wait 240s",
 		"partition ring", "clog", "pause leader", "cpu", "bounce", "burst=", "reorder=", "tail=", "flip=", "garble=", "reset=", "bandwidth=",
 		"users ", "restores=1", "flood", "tamper ", "reload ", "prune=1", "reap=", "expect voters", "at 20m", "datacenters 3", "tokens ",
-	} {
-		if !strings.Contains(texts[All], word) {
-			t.Errorf("no random scenario has %q", word)
+	}}
+	want[Raft] = []string{"any votes"}
+	want[SWIM] = []string{"restart all\nquiet 30s"}
+	want[KV] = []string{"pre-vote? by"}
+	want[Catalog] = []string{"agents "}
+	want[Long] = []string{"address=", "tag=", "alias=", "uncheck", "maintenance a1 e", "at=snapshot", "servers 5", "at 29m"}
+	least := testdepth.Pick[uint64](100, 100, 2000) // seeds to draw even if nothing is missing
+	for i := range Focuses {
+		f := Focus(i)
+		for seed := uint64(0); seed < least || seed < 2000 && len(want[f]) > 0; seed++ {
+			text := Scenario(f, seed).Text
+			want[f] = slices.DeleteFunc(want[f], func(word string) bool { return strings.Contains(text, word) })
+			if f == Raft && strings.Contains(text, "agents") {
+				t.Fatalf("seed %d: a scenario focused on Raft has agents", seed)
+			}
 		}
-	}
-	for f, word := range map[Focus]string{SWIM: "restart all\nquiet 30s", Catalog: "agents ", KV: "pre-vote? by", Raft: "any votes"} {
-		if !strings.Contains(texts[f], word) {
-			t.Errorf("no random scenario aimed at %s has %q", f, word)
+		if len(want[f]) > 0 {
+			t.Errorf("no random scenario focused on %s has %q", f, want[f])
 		}
-	}
-	for _, word := range []string{"address=", "tag=", "alias=", "uncheck", "maintenance a1 e", "at=snapshot", "servers 5", "at 29m"} {
-		if !strings.Contains(texts[Long], word) {
-			t.Errorf("no long run has %q", word)
-		}
-	}
-	if strings.Contains(texts[Raft], "agents") {
-		t.Error("a scenario aimed at raft has agents")
 	}
 }
 
 // TestRunsFromAMarkComeToAnEnd: what a scenario leaves at its mark recovers.
 func TestRunsFromAMarkComeToAnEnd(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it runs a scenario for each starting situation")
 	for _, so := range situations() {
 		s, err := scenario.Parse("marked", "strict\n"+strings.Join(so.lines, "\n")+"\nat 1s crash leader\nat 5s recover quorum\nprogress\nrecover all\nprogress\nquiet 30s")
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/server"
 	"praetor/raft"
 	"praetor/sim/random"
@@ -76,6 +77,7 @@ func failing(t *testing.T, bug world.Tamper) *shrinker {
 // TestNamedRequestsAreThoseOfTheWorkloads: the run in which each request has a
 // line of its own writes the same at the same times.
 func TestNamedRequestsAreThoseOfTheWorkloads(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs random scenarios")
 	for _, workload := range []string{
 		"clients 2 keys=2 think=100ms size=100",
 		"lockers 3 keys=2 think=100ms ttl=1s delay=1s",

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim"
 	"praetor/sim/story"
 )
@@ -57,6 +58,7 @@ func offline(t *testing.T, b []byte) {
 // TestAPictureStandsAlone: it is well-formed, has every host, fetches nothing,
 // is the same each time, and does not grow with the run.
 func TestAPictureStandsAlone(t *testing.T) {
+	testdepth.SkipIfShort(t, "it draws whole runs")
 	for _, name := range []string{"first-light", "minority", "crash-in-the-act", "lights-out"} {
 		r := recorded(t, name)
 		b := story.SVG(r, nil, story.Window{})

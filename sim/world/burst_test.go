@@ -3,6 +3,7 @@ package world
 import (
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/scenario"
 )
 
@@ -26,7 +27,7 @@ wait 5s`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for seed := range uint64(8) {
+	for seed := range testdepth.Pick[uint64](1, 8, 8) {
 		if r, err := Play(s, Options{Seed: seed + 1}); err != nil || r.Failure != nil {
 			t.Errorf("%v %v", err, r.Failure)
 		}

@@ -5,16 +5,14 @@ import (
 	"fmt"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
 )
 
 // TestSameSeedSameTrace: a run is a function of the scenario and the seed.
 func TestSameSeedSameTrace(t *testing.T) {
-	seeds := uint64(50)
-	if testing.Short() {
-		seeds = 5
-	}
+	seeds := testdepth.Pick[uint64](1, 3, 50)
 	for seed := uint64(1); seed <= seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

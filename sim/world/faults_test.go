@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/fault"
 	"praetor/sim/scenario"
 )
@@ -93,6 +94,7 @@ const two = "datacenters 2\nexpect datacenters 2 within 60s\n"
 // TestEachKindOfFaultShows: each one of them strikes, changes something, and is
 // survived.
 func TestEachKindOfFaultShows(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs a scenario for each kind of fault")
 	for f := range fault.Kinds {
 		t.Run(f.String(), func(t *testing.T) {
 			t.Parallel()
@@ -121,6 +123,7 @@ func TestEachKindOfFaultShows(t *testing.T) {
 // TestEachRateIsTheOneConfigured: within a tenth, where there were chances
 // enough.
 func TestEachRateIsTheOneConfigured(t *testing.T) {
+	testdepth.SkipIfShort(t, "it needs many packets to measure a rate")
 	w := newWorld(1, "", nil, false)
 	d := faultStreams{name: "test"}
 	for f := range fault.Kinds {

@@ -6,6 +6,7 @@ import (
 
 	"praetor/catalog"
 	"praetor/dns"
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/local"
 	"praetor/internal/server"
 	"praetor/internal/state"
@@ -151,6 +152,7 @@ func TestEachRuleAboutAgentsIsBrokenByWhatItIsFor(t *testing.T) {
 // TestALinkThatFlapsForTenMinutesChangesNothing: every 3 s an agent is cut off,
 // for 3 s. No healthy service is deregistered, and no queue grows.
 func TestALinkThatFlapsForTenMinutesChangesNothing(t *testing.T) {
+	testdepth.SkipIfShort(t, "it simulates ten minutes")
 	sc, err := scenario.Parse("flapping", `
 servers 3 expect=3
 agents 3

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/internal/lib/tracepoint"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
@@ -25,6 +26,7 @@ var rare = []string{
 // One that they miss needs a scenario that goes there; one that nothing can
 // reach marks dead code.
 func TestEveryMarkIsVisited(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it runs every scenario and many random ones")
 	play := func(s *scenario.Scenario, seed uint64) {
 		t.Helper()
 		if r, err := Play(s, Options{Seed: seed}); err != nil || r.Failure != nil {

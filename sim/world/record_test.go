@@ -3,6 +3,7 @@ package world
 import (
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/random"
 	"praetor/sim/scenario"
 	"praetor/sim/story"
@@ -26,7 +27,8 @@ const aWrite = "servers 3 expect=3\nexpect leader n1 within 5s\nexpect members 3
 
 // TestRecordingChangesNothing: a run that is recorded is the same run.
 func TestRecordingChangesNothing(t *testing.T) {
-	for seed := uint64(1); seed <= 3; seed++ {
+	testdepth.SkipIfShort(t, "it runs random scenarios twice")
+	for seed := uint64(1); seed <= testdepth.Pick[uint64](1, 1, 3); seed++ {
 		s := random.Scenario(random.All, seed)
 		plain, err := Play(s, Options{Seed: seed})
 		if err != nil {

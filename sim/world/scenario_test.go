@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"praetor/internal/dev/script"
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/scenario"
 )
 
@@ -24,6 +25,7 @@ func TestMain(m *testing.M) {
 // TestScenarios: each story ends well, and its trace is the golden one in
 // testdata. Refresh them with -rewrite.
 func TestScenarios(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs every scenario")
 	for _, name := range scenario.Names() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -36,8 +38,10 @@ func TestScenarios(t *testing.T) {
 			if err != nil || r.Failure != nil {
 				t.Fatalf("%v %v\n%s", err, r.Failure, lastLines(got.String(), 20))
 			}
-			if again, err := Play(s, Options{Seed: 1}); err != nil || again.Hash != r.Hash {
-				t.Fatalf("two runs of seed 1 differ (%v)", err)
+			if testdepth.Full() {
+				if again, err := Play(s, Options{Seed: 1}); err != nil || again.Hash != r.Hash {
+					t.Fatalf("two runs of seed 1 differ (%v)", err)
+				}
 			}
 			script.Golden(t, filepath.Join("testdata", name+".golden"), got.String())
 		})
@@ -47,6 +51,7 @@ func TestScenarios(t *testing.T) {
 // TestScenariosHoldWithOtherSeeds: a story is about what happens, not about
 // when, so it must end well with any seed.
 func TestScenariosHoldWithOtherSeeds(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it runs every scenario three more times")
 	for _, name := range scenario.Names() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -5,12 +5,14 @@ import (
 	"strings"
 	"testing"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/scenario"
 )
 
 // A hundred agents lose their power and start again at once: all are back within
 // seconds, and the leader stays.
 func TestAgentsThatAllStartAtOnceLeaveTheLeaderAlone(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it simulates 100 agents")
 	s, err := scenario.Parse("storm", `
 		servers 3 expect=3
 		agents 100

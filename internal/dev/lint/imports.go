@@ -106,8 +106,8 @@ func group(dir string) string {
 }
 
 // Imports checks that every import of a file points down. Tests may also import
-// internal/dev/script, go-cmp, what is beneath their own folder, and the few in
-// testExtra.
+// internal/dev/script, internal/dev/testdepth, go-cmp, what is beneath their own
+// folder, and the few in testExtra.
 func Imports(s *Source) []Finding {
 	var out []Finding
 	for _, spec := range s.AST.Imports {
@@ -133,7 +133,7 @@ func checkOwn(s *Source, to string) (rule, remedy string) {
 	switch {
 	case slices.Contains(extra[from], to):
 		return "", ""
-	case s.IsTest() && (to == "internal/dev/script" || within(to, from) || slices.Contains(testExtra[from], to)):
+	case s.IsTest() && (to == "internal/dev/script" || to == "internal/dev/testdepth" || within(to, from) || slices.Contains(testExtra[from], to)):
 		return "", ""
 	case a == "" || b == "":
 		return "package " + from + " imports " + to + ", and one of them has no place in the layout",

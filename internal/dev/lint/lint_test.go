@@ -7,9 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/testdepth"
 )
 
 func TestTheModuleKeepsItsRules(t *testing.T) {
+	testdepth.SkipIfShort(t, "it type-checks the module, which can run the go command")
 	const root = "../../.."
 	sources, err := Load(root)
 	if err != nil {
@@ -45,6 +48,7 @@ func check(t *testing.T, name, src string) []string {
 // TestRules breaks each rule once. A line of a source that must be found ends
 // in "// want" and a part of the rule; no other line may be.
 func TestRules(t *testing.T) {
+	testdepth.SkipIfShort(t, "it type-checks its samples, which can run the go command")
 	files, err := filepath.Glob("testdata/*.go.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no sources: %v", err)

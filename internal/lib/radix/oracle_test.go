@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"praetor/internal/dev/testdepth"
 )
 
 // oracle is an ordered map that is obviously right: a Go map that is sorted for
@@ -174,7 +176,7 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 			tree, o := New[int](), oracle{}
 			var kept Tree[int] // an old version, which must stay as it was
 			var keptOracle oracle
-			for i := range tc.txns * long(t) {
+			for i := range tc.txns * long(t) / testdepth.Pick(25, 4, 1) {
 				if i%100 == 0 {
 					if keptOracle != nil {
 						compare(t, k, kept, keptOracle)

@@ -7,11 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"praetor/internal/dev/testdepth"
 	"praetor/sim/scenario"
 	"praetor/sim/world"
 )
 
 func TestDetailsAreDrawnAndDoNotChangeTheRun(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs whole scenarios")
 	for name, labels := range map[string][]string{
 		"detour":             {">ping<", ">ping-req a", ">ack<"},
 		"doubt":              {">suspects a5<", ">refutes<", ">a5 is alive<", ">pauses<"},
@@ -50,6 +52,7 @@ func TestAPreviewIsTheBeginningOfALongRunAndAllOfAShortOne(t *testing.T) {
 }
 
 func TestAFaultStrikesAtItsMomentAndKeepsThePast(t *testing.T) {
+	testdepth.SkipIfShort(t, "it runs whole scenarios")
 	const text = "servers 5\nexpect leader\npartition halves\nwait 2s\nmark healed\nheal\nat 3s put a 1 outcome=any\n"
 	before := Run(Request{Text: text, Seed: "1"})
 	for _, at := range []time.Duration{100 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second, before.Virtual + time.Microsecond} {
@@ -67,6 +70,7 @@ func TestAFaultStrikesAtItsMomentAndKeepsThePast(t *testing.T) {
 // A reader's fault may spoil what the scenario expects. It must not make correct code
 // look wrong, not even during "quiet".
 func TestAFaultBreaksNoRuleOfTheProtocols(t *testing.T) {
+	testdepth.SkipUnlessFull(t, "it runs a scenario eight times")
 	for _, step := range []string{"crash n2", "isolate n3", "pause n2 for 5s", "disk n2 sync=200ms"} {
 		for _, at := range []time.Duration{41 * time.Second, 99 * time.Second} {
 			r := Run(Request{Name: "first-light", Seed: "1", Fault: &Fault{at, step}})
