@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"praetor/internal/dev/script"
+	"praetor/internal/dev/testdepth"
 )
 
 // root is the folder of the repository, seen from this one.
@@ -79,6 +80,13 @@ func fileExists(file string) bool {
 	return err == nil
 }
 
+// slowPages run many agents or long simulations. Their commands and figures are
+// checked only at full depth and by -rewrite.
+var slowPages = []string{
+	"02-first-cluster.md", "24-many-datacenters.md", "27-a-thousand-ways-to-fail.md",
+	"manual/datacenters.md", "manual/recover.md",
+}
+
 // TestBook checks that what the pages show is so: excerpts are the source,
 // consoles print what they show, scenarios play as shown, links lead somewhere.
 func TestBook(t *testing.T) {
@@ -100,7 +108,7 @@ func TestBook(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := &checker{t: t, root: root, rewrite: script.Rewriting(), patience: patience, bin: programs, tally: map[string][]string{}}
-			c.static = testing.Short() && !c.rewrite
+			c.static = !c.rewrite && testdepth.Pick(true, slices.Contains(slowPages, file), false)
 			for _, problem := range c.checkPage(p) {
 				t.Error(problem)
 			}

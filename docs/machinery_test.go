@@ -59,6 +59,14 @@ func TestSamplesHold(t *testing.T) {
 // broken is one way to break a sample, and a part of the message about it.
 type broken struct{ page, old, new, want string }
 
+// skipIfSlow leaves the cases that start an agent to full depth, except for one
+// with wrong output.
+func (b broken) skipIfSlow(t *testing.T) {
+	if b.page == "agent.md" && !strings.HasPrefix(b.new, "good night") {
+		testdepth.SkipUnlessFull(t, "replays a whole page with an agent")
+	}
+}
+
 // TestWhatIsNotSoIsFound breaks each kind of block once.
 func TestWhatIsNotSoIsFound(t *testing.T) {
 	for _, test := range []broken{
@@ -92,6 +100,7 @@ func TestWhatIsNotSoIsFound(t *testing.T) {
 	} {
 		t.Run(test.page+"/"+test.new, func(t *testing.T) {
 			t.Parallel()
+			test.skipIfSlow(t)
 			p, c := sample(t, test.page, false)
 			c.patience = time.Second // for what will not come
 			if test.page == "agent.md" {
@@ -134,6 +143,7 @@ func TestRewriteRefreshesWhatItFindsAgain(t *testing.T) {
 	} {
 		t.Run(test.page+"/"+test.new, func(t *testing.T) {
 			t.Parallel()
+			test.skipIfSlow(t)
 			good, c := sample(t, test.page, true)
 			if test.page == "agent.md" {
 				c.root = root

@@ -26,8 +26,9 @@ func TestEveryCommandTakesTheGeneralOptions(t *testing.T) {
 		} {
 			args = append(args, "-"+o+"=default")
 		}
-		if _, stderr, code := cli(t, append(args, "-stale", "-h")...); code != 0 {
-			t.Errorf("%s: exit %d, %s", c.name, code, stderr)
+		var stderr strings.Builder
+		if code := run(t.Context(), append(args, "-stale", "-h"), streams{nil, io.Discard, &stderr}); code != 0 {
+			t.Errorf("%s: exit %d, %s", c.name, code, &stderr)
 		}
 	}
 }

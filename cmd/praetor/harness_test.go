@@ -50,7 +50,7 @@ var binary = sync.OnceValues(func() (string, error) {
 func TestMain(m *testing.M) {
 	// These tests mostly wait, so run more of them at once than there are cores.
 	// An explicit -parallel overrides this default.
-	flag.Set("test.parallel", fmt.Sprint(max(8, runtime.GOMAXPROCS(0))))
+	flag.Set("test.parallel", fmt.Sprint(max(12, runtime.GOMAXPROCS(0))))
 	code := m.Run()
 	if built.Load() {
 		if path, err := binary(); err == nil {

@@ -203,7 +203,7 @@ func TestServersOfTwoDatacentersShareTheWANPool(t *testing.T) {
 	t.Parallel()
 	ips := ownAddrs(t, 2)
 	server := func(i int, dc string, more ...string) *process {
-		return start(t, ips[i], append([]string{"-server", "-bootstrap", "-node=s", "-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, more...)...)
+		return start(t, ips[i], append([]string{"-server", "-bootstrap", "-node=s", quickWAN, "-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, more...)...)
 	}
 	east := server(0, "east").ready()
 	west := server(1, "west", "-retry-join-wan="+ips[0]).ready()

@@ -61,9 +61,7 @@ func buildRelease(commit string) (string, error) {
 // the test, except in CI.
 func oldProgram(t *testing.T, release string) string {
 	t.Helper()
-	if release == firstRelease {
-		testdepth.SkipUnlessFull(t, "building a release takes half a minute of CPU time")
-	}
+	testdepth.SkipUnlessFull(t, "building a release takes half a minute of CPU time")
 	program(t)
 	path, err := oldBinaries[release]()
 	if err == errNoHistory && os.Getenv("CI") == "" {
@@ -170,7 +168,6 @@ func within(old, now any) bool {
 // open, and then the other way round.
 func TestDataOfEachReleaseCanBeRead(t *testing.T) {
 	t.Parallel()
-	testdepth.SkipUnlessFull(t, "writes 128 MiB per release")
 	forEachRelease(t, exchangeData)
 }
 

@@ -22,6 +22,7 @@ func validated(t *testing.T, name string) (int, string) {
 }
 
 func TestValidateAgreesWithTheAgent(t *testing.T) {
+	t.Parallel()
 	testdepth.SkipIfShort(t, "validates 16,000 services")
 	services := make([]string, local.MaxServices+2)
 	for i := range services {
