@@ -248,10 +248,14 @@ func TestServerThatMissedAChangeOfKeysComesBack(t *testing.T) {
 	if err := os.WriteFile(gossip, []byte(fastGossip), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	ps := members3(t, "-config-file="+gossip, "-encrypt="+old)
+	ps := members3(t, "-config-file="+gossip, quickWAN, "-encrypt="+old)
+	// A key change covers the WAN pool too, so both pools must agree on who is down.
+	allInWAN := func() { ps[0].lists("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1") }
+	allInWAN()
 	away := ps[2]
 	away.kill()
 	ps[0].lists("", api.MemberFailed, "s3")
+	ps[0].lists("?wan=1", api.MemberFailed, "s3.dc1")
 	file := filepath.Join(t.TempDir(), "new.key")
 	if err := os.WriteFile(file, []byte(key+"\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -269,6 +273,7 @@ func TestServerThatMissedAChangeOfKeysComesBack(t *testing.T) {
 	for _, p := range ps {
 		p.sees(3)
 	}
+	allInWAN()
 	if out, code := ps[0].keyring("-remove=" + old); code != 0 {
 		t.Errorf("-remove with all members back: %s", out)
 	}
