@@ -1,11 +1,12 @@
-// Plays the picture of a run: step, rewind, zoom, and the state of each host beside it.
+// An interactive player for the diagram of a run. It supports stepping, rewinding and zooming, and
+// shows the state of each host.
 //
-// The picture is split into three layers. At the bottom is what grows with time: life lines,
-// arrows and requests. A curtain covers it from the present on. On top are the marks, each of which
-// appears whole when its event happens. So nothing shows the future, and most frames only move the
-// curtain.
+// The diagram has three layers. The bottom layer holds shapes that extend over time: lifelines,
+// arrows and requests. The middle layer is a curtain that hides everything after the current time.
+// The top layer holds markers, each of which appears when its event occurs. Future events are
+// therefore never visible, and most frames only move the curtain.
 //
-// The module imports nothing, because `sim run -html` copies it into a page that stands alone.
+// This module has no imports because `sim run -html` inlines it in a standalone page.
 
 /** The types mirror View in view.go.
  * @typedef {{Up: boolean, Role: number, Term: number, Commit: number, Last: number}} State
@@ -14,21 +15,21 @@
  * @typedef {{Breach: Record<'Rule' | 'Section' | 'Says' | 'Detail' | 'Where' | 'Replay', string>,
  *   Lines: {At: number, Host: string, Text: string, Events: number[], Follows: number[] | null}[]}} Story
  * @typedef {{svg: string, lanes: {name: string, y: number}[], events: RunEvent[], left: number, story: Story | null}} View
- * @typedef {{host: string, at: number, up: boolean, left: number, top: number}} Spot a moment of a host, and its place on the screen
+ * @typedef {{host: string, at: number, up: boolean, left: number, top: number}} Spot a host, a time, and their screen position
  */
 
 const skeleton = `
 <div class="tools">
   <button data-do="rewind" aria-label="Rewind" title="Rewind (Home)">|◂</button>
-  <button data-do="back" aria-label="One event back" title="One event back (left arrow)">◂</button>
+  <button data-do="back" aria-label="Previous event" title="Previous event (left arrow)">◂</button>
   <button data-do="play" class="play main" title="Play or pause (space)">Play</button>
-  <button data-do="on" aria-label="One event on" title="One event on (right arrow)">▸</button>
-  <button data-do="end" aria-label="To the end" title="To the end (End)">▸|</button>
+  <button data-do="forward" aria-label="Next event" title="Next event (right arrow)">▸</button>
+  <button data-do="end" aria-label="Skip to end" title="Skip to end (End)">▸|</button>
   <input class="time" type="range" min="0" aria-label="Time">
   <span class="clock"></span>
   <select class="speed" aria-label="Speed"><option value="70">slow<option value="200" selected>normal<option value="700">fast</select>
-  <button data-do="out" aria-label="Zoom out" title="Zoom out (minus, or Ctrl and the wheel)">−</button>
-  <button data-do="in" aria-label="Zoom in" title="Zoom in (plus, or Ctrl and the wheel)">+</button>
+  <button data-do="out" aria-label="Zoom out" title="Zoom out (minus, or Ctrl+scroll)">−</button>
+  <button data-do="in" aria-label="Zoom in" title="Zoom in (plus, or Ctrl+scroll)">+</button>
 </div>
 <div class="frame">
   <div class="hosts story"></div>
@@ -37,18 +38,18 @@ const skeleton = `
 <div class="event"><b class="what"></b><span class="chain"></span></div>
 <div class="key">
   <span><i class="line thin"></i>follower</span><span><i class="line dashed"></i>candidate</span><span><i class="line thick"></i>leader</span>
-  <span>colour: term</span><span><i class="box"></i>appended</span><span><i class="box full"></i>committed</span>
-  <span><i class="sync"></i>synced</span><span><i class="cross"></i>lost</span><span><i class="shade"></i>cut off, or time left out</span>
+  <span>color: term</span><span><i class="box"></i>appended</span><span><i class="box full"></i>committed</span>
+  <span><i class="sync"></i>synced</span><span><i class="cross"></i>lost</span><span><i class="shade"></i>partitioned, or time omitted</span>
   <span class="left"></span>
   <label><input type="checkbox" class="heartbeats" checked> heartbeats</label><label><input type="checkbox" class="gossip"> gossip</label>
 </div>
 <section class="breach" hidden></section>`
 
 /** @type {Record<string, string>} */
-const keys = {Home: 'rewind', ArrowLeft: 'back', ' ': 'play', ArrowRight: 'on', End: 'end', '-': 'out', '+': 'in'}
+const keys = {Home: 'rewind', ArrowLeft: 'back', ' ': 'play', ArrowRight: 'forward', End: 'end', '-': 'out', '+': 'in'}
 
-/** How far from a life line a click may be, in pixels. A finger needs this much. */
-const reach = 20
+/** The maximum distance of a click from a lifeline, in pixels. It is large enough for touch input. */
+const clickRadius = 20
 
 /** @param {number} nanoseconds */
 export const seconds = nanoseconds => (nanoseconds / 1e9).toFixed(6) + ' s'
@@ -60,7 +61,7 @@ function element(tag, className, ...children) {
   return node
 }
 
-/** Converts between the time and the place in the picture, by the events on either side.
+/** Converts between time and x coordinate by interpolating between the adjacent events.
  * @param {RunEvent[]} events @param {'x' | 'at'} from @param {'x' | 'at'} to @param {number} value */
 function convert(events, from, to, value) {
   const next = events.findIndex(e => e[from] > value)
@@ -69,28 +70,29 @@ function convert(events, from, to, value) {
   return a[to] + (b[to] - a[to]) * (value - a[from]) / (b[from] - a[from])
 }
 
-/** The state of each host after some events. @param {RunEvent[]} events @returns {Record<string, State | undefined>} */
+/** Returns the state of each host after the given events.
+ * @param {RunEvent[]} events @returns {Record<string, State | undefined>} */
 export const statesAfter = events => Object.assign({}, ...events.map(e => e.states))
 
-/** A host's state in two short lines. Only a server that has seen an election has a term.
- * @param {State | undefined} state @param {string} [news] the last thing that it concluded from gossip */
-function describe(state, news = '') {
+/** Describes a host's state in two short lines. Only a server that has seen an election has a term.
+ * @param {State | undefined} state @param {string} [gossipLabel] the host's latest gossip event */
+function describe(state, gossipLabel = '') {
   if (!state?.Up) return ['down', '']
-  if (news === 'pauses') return ['stands still', '']
-  if (!state.Term) return ['runs', news]
+  if (gossipLabel === 'pauses') return ['paused', '']
+  if (!state.Term) return ['running', gossipLabel]
   return [`${['follower', 'candidate', 'leader'][state.Role]}, term ${state.Term}`, `log ${state.Last}, committed ${state.Commit}`]
 }
 
 export class Player {
   /** @type {View} */
   view = {svg: '', lanes: [], events: [], left: 0, story: null}
-  /** How many of the events have happened. */
+  /** The number of events up to the current time. */
   count = 0
-  /** The player does not go beyond this many events. */
+  /** The maximum value of count. Playback stops there. */
   limit = Infinity
-  /** Called when more or fewer events have happened than before. */
+  /** Called when count changes. */
   onmove = () => {}
-  /** Called for a click on a life line, or on the name of a host. @type {(spot: Spot) => void} */
+  /** Called when the user clicks a lifeline or a host's name. @type {(spot: Spot) => void} */
   onpick = () => {}
 
   #root
@@ -106,11 +108,12 @@ export class Player {
     this.#root = root
     root.classList.add('player')
     root.innerHTML = skeleton
-    this.#listenToTools()
-    this.#listenToPicture()
+    this.#bindControls()
+    this.#bindDiagram()
   }
 
-  /** Shows a run. It opens at the failure, or else shortly after the last fault, or else at the end.
+  /** Loads a run. It starts at the failure if there is one, otherwise shortly after the last fault, and
+   * otherwise at the end.
    * @param {View} view */
   load(view) {
     this.pause()
@@ -125,7 +128,7 @@ export class Player {
     }))
     this.#part('time').max = String(this.#size.width)
     this.#part('left').textContent = view.left > 0 ? `${view.left.toLocaleString('en')} events are not drawn` : ''
-    this.#explain()
+    this.#renderFailure()
     this.#zoomBy(1)
     this.count = -1
     this.#part('scroll').scrollLeft = 0
@@ -133,7 +136,7 @@ export class Player {
     this.#move(fault && fault.kind !== 'broken' ? fault.x + 0.75 * this.#part('scroll').clientWidth / this.#zoom : Infinity)
   }
 
-  /** The present, in nanoseconds. */
+  /** The current time, in nanoseconds. */
   get now() { return convert(this.view.events, 'x', 'at', this.#x) }
 
   get ended() { return this.count === this.view.events.length }
@@ -170,11 +173,11 @@ export class Player {
     const layers = this.#part('layers')
     layers.innerHTML = this.view.svg
     const lines = /** @type {SVGSVGElement} */ (layers.firstElementChild)
-    lines.ariaHidden = 'true' // the line below the picture reads each event out
+    lines.ariaHidden = 'true' // screen readers use the text below the diagram instead
     const marks = /** @type {SVGSVGElement} */ (lines.cloneNode())
     marks.append(...lines.querySelectorAll('.ev:not(.msg, .bar)'))
     layers.append(element('div', 'curtain'), marks)
-    for (const label of lines.querySelectorAll('.bar text')) { // the outcome is hidden until it is known
+    for (const label of lines.querySelectorAll('.bar text')) { // hide the outcome until the response arrives
       const [request, ...outcome] = label.innerHTML.split(': ')
       label.innerHTML = `${request}<tspan>: ${outcome.join(': ')}</tspan>`
     }
@@ -183,21 +186,21 @@ export class Player {
       .map(node => ({node, id: Number(node.dataset.id), from: Number(node.dataset.from ?? node.dataset.id)}))
   }
 
-  #listenToTools() {
+  #bindControls() {
     /** @type {Record<string, () => void>} */
     const actions = {
       rewind: () => this.#stepTo(0),
       back: () => this.#stepTo(this.view.events.findLastIndex((e, i) => i < this.count - 1 && !e.quiet) + 1),
       play: () => this.#frame ? this.pause() : this.play(),
-      on: () => this.#stepTo(this.view.events.findIndex((e, i) => i >= this.count && !e.quiet) + 1 || this.view.events.length),
+      forward: () => this.#stepTo(this.view.events.findIndex((e, i) => i >= this.count && !e.quiet) + 1 || this.view.events.length),
       end: () => this.#stepTo(this.view.events.length),
       out: () => this.#zoomBy(0.8),
       in: () => this.#zoomBy(1.25),
     }
     for (const button of this.#root.querySelectorAll('button')) button.onclick = actions[button.dataset.do ?? '']
     this.#root.onkeydown = event => {
-      const taken = /** @type {Element} */ (event.target).matches(event.key === ' ' ? 'input, select, button' : 'select')
-      if (taken || !keys[event.key] || event.ctrlKey || event.metaKey || event.altKey) return
+      const handledByTarget = /** @type {Element} */ (event.target).matches(event.key === ' ' ? 'input, select, button' : 'select')
+      if (handledByTarget || !keys[event.key] || event.ctrlKey || event.metaKey || event.altKey) return
       event.preventDefault()
       actions[keys[event.key]]()
     }
@@ -206,13 +209,13 @@ export class Player {
     this.#part('gossip').onchange = () => this.#root.classList.toggle('showgossip')
   }
 
-  #listenToPicture() {
+  #bindDiagram() {
     const layers = this.#part('layers')
     const idAt = (/** @type {Event} */ event) => Number(/** @type {Element} */ (event.target).closest('g')?.dataset.id)
     const laneAt = (/** @type {MouseEvent} */ event) =>
-      this.view.lanes.find(lane => Math.abs(layers.getBoundingClientRect().top + lane.y * this.#zoom - event.clientY) < reach * Math.min(1, this.#zoom))
-    layers.onmouseover = event => this.#frame || this.#trace(idAt(event))
-    layers.onmouseleave = () => this.#trace(0)
+      this.view.lanes.find(lane => Math.abs(layers.getBoundingClientRect().top + lane.y * this.#zoom - event.clientY) < clickRadius * Math.min(1, this.#zoom))
+    layers.onmouseover = event => this.#frame || this.#highlightCauses(idAt(event))
+    layers.onmouseleave = () => this.#highlightCauses(0)
     layers.onmousemove = event => layers.classList.toggle('aiming', Boolean(laneAt(event)))
     layers.onclick = event => {
       const lane = laneAt(event), x = (event.clientX - layers.getBoundingClientRect().left) / this.#zoom
@@ -232,15 +235,15 @@ export class Player {
     this.onpick({host, at: Math.ceil(convert(this.view.events, 'x', 'at', x) / 1000) * 1000, up, left, top})
   }
 
-  /** @param {number} factor @param {number} [fixed] the distance from the left edge that stays in place */
-  #zoomBy(factor, fixed = this.#part('scroll').clientWidth / 2) {
-    const scroll = this.#part('scroll'), x = (scroll.scrollLeft + fixed) / this.#zoom
+  /** @param {number} factor @param {number} [anchor] the zoom center, in pixels from the left edge */
+  #zoomBy(factor, anchor = this.#part('scroll').clientWidth / 2) {
+    const scroll = this.#part('scroll'), x = (scroll.scrollLeft + anchor) / this.#zoom
     this.#zoom = Math.max(0.5, Math.min(3, this.#zoom * factor))
     this.#part('layers').style.width = this.#size.width * this.#zoom + 'px'
     this.#part('layers').style.height = this.#part('hosts').style.height = this.#size.height * this.#zoom + 'px'
     const [first, second] = this.view.lanes
     this.#root.classList.toggle('tight', Boolean(second) && (second.y - first.y) * this.#zoom < 44)
-    scroll.scrollLeft = x * this.#zoom - fixed
+    scroll.scrollLeft = x * this.#zoom - anchor
   }
 
   /** @param {number} count */
@@ -249,23 +252,23 @@ export class Player {
     this.#move(count === this.view.events.length ? Infinity : this.view.events[count - 1]?.x ?? 0, count)
   }
 
-  /** Moves the present to a place, and keeps it in sight.
-   * @param {number} x @param {number} [count] needed where several events have the same place */
+  /** Moves the playback position to x, and scrolls to keep it visible.
+   * @param {number} x @param {number} [count] disambiguates events with the same x coordinate */
   #move(x, count = this.view.events.findLastIndex(e => e.x <= x) + 1) {
     if (count >= this.limit) [x, count] = [this.view.events[this.limit - 1].x, this.limit]
     this.#x = Math.min(x, this.#size.width)
-    const scroll = this.#part('scroll'), place = this.#x * this.#zoom, ahead = place - scroll.clientWidth * 0.8
-    if (place < scroll.scrollLeft + 40 || ahead > scroll.scrollLeft) scroll.scrollLeft = ahead
+    const scroll = this.#part('scroll'), offset = this.#x * this.#zoom, ahead = offset - scroll.clientWidth * 0.8
+    if (offset < scroll.scrollLeft + 40 || ahead > scroll.scrollLeft) scroll.scrollLeft = ahead
     this.#part('curtain').style.transform = `translateX(${100 * this.#x / this.#size.width}%)`
     this.#part('time').value = String(this.#x)
     this.#part('clock').textContent = seconds(this.now)
     if (count === this.count) return
     this.count = count
-    this.#showPresent()
+    this.#showCurrentState()
     this.onmove()
   }
 
-  #showPresent() {
+  #showCurrentState() {
     const happened = this.view.events.slice(0, this.count), last = happened.at(-1)?.id ?? 0
     for (const {node, id, from} of this.#groups) {
       node.classList.toggle('later', from > last)
@@ -273,21 +276,21 @@ export class Player {
     }
     const states = statesAfter(happened), cards = this.#part('hosts').children
     this.view.lanes.forEach(({name}, i) => {
-      const state = states[name], news = happened.findLast(e => e.host === name && e.kind === 'say')
+      const state = states[name], gossipLabel = happened.findLast(e => e.host === name && e.kind === 'say')
       cards[i].className = state?.Up ? `host role${state.Role} t${state.Term && 1 + (state.Term - 1) % 7}` : 'host off'
-      describe(state, news?.label).forEach((text, line) => { cards[i].children[line + 1].textContent = text })
+      describe(state, gossipLabel?.label).forEach((text, line) => { cards[i].children[line + 1].textContent = text })
     })
     this.#part('what').ariaLive = this.#frame ? 'off' : 'polite'
-    this.#trace(0)
+    this.#highlightCauses(0)
     if (this.ended && this.view.story) this.#part('breach').hidden = false
   }
 
-  /** Hides the explanation of a failure until the run gets there. */
-  hideEnding() { this.#part('breach').hidden = true }
+  /** Hides the explanation of a failure until playback reaches it. */
+  hideFailure() { this.#part('breach').hidden = true }
 
-  /** Describes an event, and lights up all that led to it. Without one it describes the present.
+  /** Describes an event and highlights its causes. If id is 0, it describes the current event.
    * @param {number} id */
-  #trace(id) {
+  #highlightCauses(id) {
     const {events} = this.view
     const past = new Set([id || events.findLast((e, i) => i < this.count && !e.quiet)?.id]), lines = []
     for (const e of events.toReversed()) {
@@ -301,9 +304,9 @@ export class Player {
     if (id) for (const g of this.#groups) g.node.classList.toggle('in', past.has(g.id))
   }
 
-  /** Lists what led to a failure. A click on a line goes to its moment. */
-  #explain() {
-    this.hideEnding()
+  /** Lists the events that led to a failure. Clicking a line seeks to its time. */
+  #renderFailure() {
+    this.hideFailure()
     if (!this.view.story) return
     const {Breach, Lines} = this.view.story
     const lines = Lines.map(line => {

@@ -1,4 +1,5 @@
-// Tokens, policies and roles: what the API calls them, what a form makes of them, and what a refusal says.
+// Helpers for tokens, policies and roles: API paths, conversion from form data, and parsing of
+// permission errors.
 
 import {curl, praetor} from './copy.js'
 
@@ -12,8 +13,8 @@ import {curl, praetor} from './copy.js'
 
 export const plural = {token: 'Tokens', policy: 'Policies', role: 'Roles'}
 
-/** The question that lists a kind. @param {Kind} kind */
-export const listOf = kind => `/v1/acl/${plural[kind].toLowerCase()}?stale`
+/** Returns the API path that lists all items of a kind. @param {Kind} kind */
+export const listPath = kind => `/v1/acl/${plural[kind].toLowerCase()}?stale`
 
 /** @param {Item} item */
 export const idOf = item => item.AccessorID ?? item.ID ?? ''
@@ -21,39 +22,39 @@ export const idOf = item => item.AccessorID ?? item.ID ?? ''
 /** @param {Item} item */
 export const nameOf = item => item.Name || item.Description || idOf(item).slice(0, 8)
 
-/** @param {Kind} kind @param {string} id "" for one that is to be created */
+/** @param {Kind} kind @param {string} id "" for a new item */
 export const pathOf = (kind, id) => `acl/${kind}${id && '/' + encodeURIComponent(id)}`
 
 /** @param {Kind} kind @param {string} id */
 export const idFlag = (kind, id) => `${kind === 'token' ? '-accessor-id' : '-id'}=${id}`
 
-export const anonymous = '00000000-0000-0000-0000-000000000002'
+export const anonymousID = '00000000-0000-0000-0000-000000000002'
 
 /** @param {Item} item */
-export const builtIn = item => idOf(item).startsWith(anonymous.slice(0, -2))
+export const isBuiltIn = item => idOf(item).startsWith(anonymousID.slice(0, -2))
 
 /** @param {string} [error] */
-export const unknownToken = (error = '') => error.includes('ACL not found')
+export const isUnknownToken = (error = '') => error.includes('ACL not found')
 
-/** The right that a refusal names, as the parameters of /v1/acl/explain. @param {string} [error] */
-export function missingRight(error = '') {
+/** Extracts the missing permission from an error message, as parameters for /v1/acl/explain. @param {string} [error] */
+export function missingPermission(error = '') {
   const [, resource, access, name = ''] = error.match(/lacks permission '(\w+):(\w+)'(?: on "((?:[^"\\]|\\.)*)")?/) ?? []
   return resource ? {resource, access, name: name.replace(/\\(["\\])/g, '$1')} : undefined
 }
 
-/** Identities as the command line writes them: "web", "db:dc1,dc2", "n1:dc1". @param {Item} item */
+/** Formats identities in command-line syntax: "web", "db:dc1,dc2", "n1:dc1". @param {Item} item */
 export const identities = ({ServiceIdentities = [], NodeIdentities = []}) => ({
   services: ServiceIdentities.map(i => i.ServiceName + (i.Datacenters?.length ? ':' + i.Datacenters.join() : '')),
   nodes: NodeIdentities.map(i => `${i.NodeName}:${i.Datacenter}`),
 })
 
-/** Applies a form to an item. The API replaces all of an item, so what the form does not show is sent
- * back as it was. The secret is not: it would appear in "Copy as".
- * @param {Kind} kind @param {Item} old @param {FormData} typed @param {string} datacenter of a node identity that names none @returns {Item} */
-export function edited(kind, {SecretID, ...old}, typed, datacenter) {
-  const text = (/** @type {string} */ name) => String(typed.get(name) ?? '')
+/** Applies form data to an item. The API replaces the entire item, so fields that are not in the form
+ * are sent back unchanged. The secret is omitted because it would appear in "Copy as".
+ * @param {Kind} kind @param {Item} old @param {FormData} formData @param {string} datacenter the default for node identities @returns {Item} */
+export function applyForm(kind, {SecretID, ...old}, formData, datacenter) {
+  const text = (/** @type {string} */ name) => String(formData.get(name) ?? '')
   const pairs = (/** @type {string} */ name) => text(name).split(/,?\s+/).filter(Boolean).map(word => word.split(':'))
-  const links = (/** @type {string} */ name) => typed.getAll(name).map(id => ({ID: String(id)}))
+  const links = (/** @type {string} */ name) => formData.getAll(name).map(id => ({ID: String(id)}))
   const item = {...old, Description: text('description')}
   if (kind !== 'token') item.Name = text('name').trim()
   if (kind === 'policy') return {...item, Rules: text('rules').replaceAll('\r\n', '\n'), Datacenters: text('datacenters').split(/[\s,]+/).filter(Boolean)}
@@ -61,15 +62,16 @@ export function edited(kind, {SecretID, ...old}, typed, datacenter) {
   item.ServiceIdentities = pairs('services').map(([ServiceName, list]) => ({ServiceName, Datacenters: list?.split(',')}))
   item.NodeIdentities = pairs('nodes').map(([NodeName, Datacenter = datacenter]) => ({NodeName, Datacenter}))
   if (kind === 'token') item.Roles = links('role')
-  if (typed.has('local')) item.Local = true
+  if (formData.has('local')) item.Local = true
   if (text('ttl')) item.ExpirationTTL = text('ttl')
   return item
 }
 
-/** The commands that store an item. An update of a token, or of a role with templates, is given as
- * curl only: with these flags praetor would keep links that the form removes, or drop the templates.
+/** Returns the commands that save an item. Updates to a token, or to a role with templates, get only a
+ * curl command, because the praetor command would keep links that the form removed, or drop the
+ * templates.
  * @param {Kind} kind @param {Item} item */
-export function stores(kind, item) {
+export function saveCommands(kind, item) {
   const request = curl(pathOf(kind, idOf(item)), {method: 'PUT', body: JSON.stringify(item)})
   if (idOf(item) && (kind === 'token' || item.TemplatedPolicies)) return [request]
   const {services, nodes} = identities(item)

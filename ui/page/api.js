@@ -1,43 +1,44 @@
-// Calls to the agent that served the page.
+// HTTP requests to the agent that served the page.
 
 import {inDatacenter} from './datacenter.js'
 import {credentials} from './token.js'
 
-/** The way from the page to /v1/; the agent writes it into the start page. */
+/** The relative URL of /v1/, which the agent writes into index.html. */
 const base = typeof document === 'undefined' ? '' : document.documentElement.dataset.api ?? '../v1/'
 
-/** What the agent refused, or why it could not be reached (status 0). */
+/** An error response from the agent, or a failure to reach it (status 0). */
 export class ApiError extends Error {
   /** @param {number} status @param {string} text */
   constructor(status, text) {
-    const why = text.startsWith('<') ? '' : text // a proxy answers with a page of its own
-    super(why || (status === 401 || status === 403 ? 'You may not do this: log in again, or ask those who run the agent for the right.' : `The agent answered ${status}.`))
+    const message = text.startsWith('<') ? '' : text // ignore a proxy's HTML error page
+    super(message || (status === 401 || status === 403 ? 'Permission denied. Sign in again, or ask your administrator for access.' : `The agent returned status ${status}.`))
     this.status = status
   }
 }
 
-/** Parses an answer. Flags have 64 bits, of which a number here keeps 53: long ones stay text.
+/** Parses a response body. Flags have 64 bits but a JavaScript number has only 53, so large flags
+ * become strings.
  * @param {string} text */
 export function parseJSON(text) {
   return JSON.parse(text.replace(/"Flags":(\d{16,})/g, '"Flags":"$1"'))
 }
 
-/** @param {string} method @param {string} path below /v1/ @param {BodyInit} [body] @param {string} [token] instead of the reader's */
+/** @param {string} method @param {string} path relative to /v1/ @param {BodyInit} [body] @param {string} [token] overrides the user's token */
 async function call(method, path, body, token) {
-  let answer
+  let response
   try {
     const headers = {...credentials(token), ...(method === 'GET' ? {} : {'X-Praetor-Page': '1'})} // see guard.go
-    answer = await fetch(base + inDatacenter(path), {method, body, headers})
+    response = await fetch(base + inDatacenter(path), {method, body, headers})
   } catch {
     throw new ApiError(0, 'The agent cannot be reached.')
   }
-  const text = await answer.text()
-  if (!answer.ok && answer.status !== 409) throw new ApiError(answer.status, text.trim())
-  const warnings = [...(answer.headers.get('Warning') ?? '').matchAll(/299 praetor "((?:[^"\\]|\\.)*)"/g)].map(([, said]) => said.replace(/\\(["\\])/g, '$1'))
+  const text = await response.text()
+  if (!response.ok && response.status !== 409) throw new ApiError(response.status, text.trim())
+  const warnings = [...(response.headers.get('Warning') ?? '').matchAll(/299 praetor "((?:[^"\\]|\\.)*)"/g)].map(([, warning]) => warning.replace(/\\(["\\])/g, '$1'))
   return {body: text === '' ? null : parseJSON(text), warnings}
 }
 
-/** @param {string} path @param {string} [token] @returns {Promise<any>} null if there is nothing */
+/** @param {string} path @param {string} [token] @returns {Promise<any>} null if not found */
 export async function read(path, token) {
   try {
     return (await call('GET', path, undefined, token)).body

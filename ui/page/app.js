@@ -1,93 +1,92 @@
-// What all parts of the page share: where the reader is, what the agent answered, and
-// the way to have the page drawn again. A part reads from here and calls draw after it
-// has changed something; nobody else touches the document.
+// State shared by all modules: the current route and the agent's responses. A module reads this
+// state and calls app.draw after a change, instead of modifying the DOM directly.
 
-import {parse, link} from './address.js'
+import {parse, link} from './route.js'
 import {Live} from './live.js'
 
 /** @typedef {import('./vendor/lit-html.js').Template} Template */
-/** @typedef {import('./address.js').Address} Address */
+/** @typedef {import('./route.js').Route} Route */
 /** @typedef {import('./copy.js').Command} Command */
 
-/** A page is a function from answers to what is seen.
+/** A page renders a route from the agent's responses.
  * @typedef {object} Page
- * @property {string} name in the address
+ * @property {string} name used in routes
  * @property {string} title
- * @property {string} letter that leads to it, after "g"
- * @property {string} [needs] the rights without which the agent leaves rows out
- * @property {(at: Address) => string[]} asks the paths whose answers it shows
- * @property {(at: Address) => Template} draw
- * @property {(at: Address) => Command[]} copy the same as commands
+ * @property {string} shortcut the key that opens the page after "g"
+ * @property {string} [permissions] the permissions required to see all rows
+ * @property {(route: Route) => string[]} paths the API paths to watch
+ * @property {(route: Route) => Template} draw
+ * @property {(route: Route) => Command[]} copy the equivalent commands
  */
 
-/** Does something with answers. An agent of another version may give one that this page does not
- * understand: then the rest of the page goes on.
- * @template T @param {() => T} does @param {() => T} instead @returns {T} */
-export function attempt(does, instead) {
+/** Returns fn(), or fallback() if fn throws. An agent of a different version may send a response that
+ * the page cannot parse, and that must not break the rest of the page.
+ * @template T @param {() => T} fn @param {() => T} fallback @returns {T} */
+export function tryOr(fn, fallback) {
   try {
-    return does()
+    return fn()
   } catch (error) {
     console.error(error)
-    return instead()
+    return fallback()
   }
 }
 
-let painter = () => {}
-let waiting = false
+let renderer = () => {}
+let drawPending = false
 /** @type {(() => void)[]} */
-const afterwards = []
+const afterDraw = []
 
 export const app = {
-  /** @type {Address} */
-  at: parse(typeof location === 'undefined' ? '' : location.hash),
+  /** @type {Route} */
+  route: parse(typeof location === 'undefined' ? '' : location.hash),
 
   /** @type {Live} */
   live: /** @type {any} */ (undefined),
 
-  /** The list that the arrow keys move in.
+  /** The list that the arrow keys navigate.
    * @type {{hrefs: string[], selected: number}} */
   list: {hrefs: [], selected: -1},
 
-  /** The last good answer to a question, or undefined.
-   * @param {string} ask @returns {any} */
-  body: ask => app.live.answers.get(ask)?.body,
+  /** Returns the body of the last successful response for a path, or undefined.
+   * @param {string} path @returns {any} */
+  body: path => app.live.responses.get(path)?.body,
 
-  /** Whether a question was answered: by "there is no such thing" too.
-   * @param {string} ask */
-  answered: ask => app.live.answers.has(ask),
+  /** Reports whether any response has arrived for a path, including "not found".
+   * @param {string} path */
+  hasResponse: path => app.live.responses.has(path),
 
-  /** Draws the page before the browser shows its next picture.
-   * @param {() => void} [then] called when it is drawn */
-  draw(then) {
-    if (then) afterwards.push(then)
-    if (waiting) return
-    waiting = true
+  /** Schedules a redraw for the next animation frame.
+   * @param {() => void} [callback] called after the redraw */
+  draw(callback) {
+    if (callback) afterDraw.push(callback)
+    if (drawPending) return
+    drawPending = true
     const paint = () => {
-      waiting = false
-      painter()
-      afterwards.splice(0).forEach(f => f())
+      drawPending = false
+      renderer()
+      afterDraw.splice(0).forEach(f => f())
     }
     document.hidden ? setTimeout(paint) : requestAnimationFrame(paint)
   },
 
-  /** Draws the page at once, for whoever has to know what is on it. */
-  drawNow: () => painter(),
+  /** Redraws synchronously, for callers that need the DOM to be up to date. */
+  drawNow: () => renderer(),
 
   /** @param {() => void} paint */
-  painted: paint => { painter = paint },
+  setRenderer: paint => { renderer = paint },
 
-  /** Changes parts of the query of the address, without a new entry in the history.
+  /** Updates the route's query parameters without adding a history entry.
    * @param {Record<string, string>} query */
-  refine(query) {
-    history.replaceState(null, '', link(app.at.page, app.at.id, {...app.at.query, ...query}))
-    app.at = parse(location.hash)
+  updateQuery(query) {
+    history.replaceState(null, '', link(app.route.page, app.route.id, {...app.route.query, ...query}))
+    app.route = parse(location.hash)
     app.draw()
   },
 
-  /** Has a screen reader say something.
+  /** Announces text to screen readers.
    * @param {string} text */
-  say(text) {
-    const said = document.getElementById('said')
-    if (said) said.textContent = text
+  announce(text) {
+    const region = document.getElementById('announcer')
+    if (region) region.textContent = text
   },
 }

@@ -1,17 +1,17 @@
-// Checks with all that they say.
+// Renders a list of health checks with their notes and output.
 
 import {html, nothing} from './vendor/lit-html.js'
-import {copy, icon, sign} from './parts.js'
-import {failingFirst, lifeCheck, worst} from './health.js'
+import {copy, icon, statusIcon} from './components.js'
+import {failingFirst, serfCheckID, worst} from './health.js'
 
 /** @typedef {import('./health.js').Check} Check */
 
 /** @param {Check[]} list */
-export function checks(list) {
-  const gone = list.some(check => check.CheckID === lifeCheck && check.Status === 'critical')
-  return html`${gone ? html`<p class="notice warn">The agent of this node is gone, so nobody updates its other checks: they show how things were.</p>` : nothing}
+export function checkList(list) {
+  const nodeFailed = list.some(check => check.CheckID === serfCheckID && check.Status === 'critical')
+  return html`${nodeFailed ? html`<p class="notice warn">This node's agent is down, so its other checks show their last known status.</p>` : nothing}
     <ul class="checks" aria-label="Checks">${failingFirst(list, check => worst([check]), check => check.Name).map(check => html`<li class=${check.Status}>
-      <p>${sign(check.Status)}<b>${check.Name || check.CheckID}</b><span class="dim">${check.ServiceName ? 'of ' + check.ServiceName : 'of the node'}${check.Type ? `, ${check.Type}` : ''}</span>
+      <p>${statusIcon(check.Status)}<b>${check.Name || check.CheckID}</b><span class="dim">${check.ServiceName ? 'service ' + check.ServiceName : 'node check'}${check.Type ? `, ${check.Type}` : ''}</span>
         ${check.Output ? html`<button class="quiet" aria-label="Copy output" title="Copy output" @click=${() => copy(check.Output)}>${icon('copy')}</button>` : nothing}</p>
       ${check.Notes ? html`<p class="dim">${check.Notes}</p>` : nothing}
       ${check.Output ? html`<pre tabindex="0">${check.Output}</pre>` : nothing}</li>`)}</ul>`

@@ -1,18 +1,18 @@
-// Which datacenter the page shows. It stands before the "#" of the address, ?dc=dc2#/services, so
-// all links on the page keep it. Another datacenter is loaded as a page of its own: nothing of two
-// is ever mixed.
+// The selected datacenter. It is stored before the URL fragment, as in ?dc=dc2#/services, so every
+// link on the page preserves it. Switching datacenters reloads the page, so data from two
+// datacenters is never mixed.
 
-/** The name in the address, or "" for the datacenter of the agent. */
-export const chosen = typeof location === 'undefined' ? '' : new URLSearchParams(location.search).get('dc') ?? ''
+/** The datacenter in the URL, or "" for the agent's own datacenter. */
+export const selectedDC = typeof location === 'undefined' ? '' : new URLSearchParams(location.search).get('dc') ?? ''
 
-/** A path of the API, asked in a datacenter. One that names a datacenter stays as it is.
+/** Adds the dc parameter to an API path, unless the path already has one.
  * @param {string} path @param {string} [dc] */
-export const inDatacenter = (path, dc = chosen) => (dc === '' || /[?&]dc=/.test(path) ? path : `${path}${path.includes('?') ? '&' : '?'}dc=${encodeURIComponent(dc)}`)
+export const inDatacenter = (path, dc = selectedDC) => (dc === '' || /[?&]dc=/.test(path) ? path : `${path}${path.includes('?') ? '&' : '?'}dc=${encodeURIComponent(dc)}`)
 
-/** The address of a page in another datacenter.
+/** Returns the URL of a page in another datacenter.
  * @param {string} dc @param {string} hash such as "#/services" */
-export const elsewhere = (dc, hash) => `?dc=${encodeURIComponent(dc)}${hash}`
+export const datacenterURL = (dc, hash) => `?dc=${encodeURIComponent(dc)}${hash}`
 
-/** Whether an agent says that it does not reach the datacenter that it was asked about.
- * @param {{status: number, error?: string} | undefined} answer */
-export const outOfReach = answer => !!answer && answer.status >= 500 && /^(No path to datacenter|Remote DC)/.test(answer.error ?? '')
+/** Reports whether a response says that the agent cannot reach the requested datacenter.
+ * @param {{status: number, error?: string} | undefined} response */
+export const isUnreachable = response => !!response && response.status >= 500 && /^(No path to datacenter|Remote DC)/.test(response.error ?? '')

@@ -1,25 +1,25 @@
-// What is typed into the field over a list: words, which the page searches for itself, or an
-// expression in the filter language of the API, which the agent understands.
+// List filters. A filter is either a list of words, which the page matches itself, or an expression
+// in the API's filter language, which the agent evaluates.
 
-/** Whether a text is an expression, such as '"v2" in Service.Tags'.
+/** Reports whether text is a filter expression, such as '"v2" in Service.Tags'.
  * @param {string} text */
 export const isExpression = text => /[=!]=|\s(in|contains|matches)\s|\sis\s+(not\s+)?empty/.test(text)
 
-/** The question for a list of what passes the filter: words change nothing in it.
+/** Adds a filter parameter to path if text is an expression. Plain words leave path unchanged.
  * @param {string} path @param {string} [text] */
-export const filtered = (path, text = '') => (isExpression(text) ? `${path}${path.includes('?') ? '&' : '?'}filter=${encodeURIComponent(text)}` : path)
+export const withFilter = (path, text = '') => (isExpression(text) ? `${path}${path.includes('?') ? '&' : '?'}filter=${encodeURIComponent(text)}` : path)
 
-/** Filters a list by the words of a search: each must be in the item's text, and "is:critical",
- * or "is:failing" for all that does not pass, in its state. What an expression selects is here
- * already.
- * @template T @param {T[]} list @param {string} wanted @param {(item: T) => string} text @param {(item: T) => string} state @returns {T[]} */
-export function search(list, wanted, text, state) {
-  const words = isExpression(wanted) ? [] : wanted.toLowerCase().split(/\s+/).filter(Boolean)
+/** Returns the items that match every word of the query. A word such as "is:critical" matches the
+ * item's state, and "is:failing" matches any state but passing. If the query is an expression, the
+ * agent has already filtered the list.
+ * @template T @param {T[]} list @param {string} query @param {(item: T) => string} text @param {(item: T) => string} state @returns {T[]} */
+export function search(list, query, text, state) {
+  const words = isExpression(query) ? [] : query.toLowerCase().split(/\s+/).filter(Boolean)
   if (words.length === 0) return list
   return list.filter(item => {
-    const all = text(item).toLowerCase()
+    const haystack = text(item).toLowerCase()
     return words.every(word => {
-      if (!word.startsWith('is:')) return all.includes(word)
+      if (!word.startsWith('is:')) return haystack.includes(word)
       const status = word.slice(3)
       return status === 'failing' ? state(item) !== 'passing' : state(item).startsWith(status)
     })

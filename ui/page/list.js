@@ -1,96 +1,96 @@
-// A list of any length: only the rows in sight are in the document. All have one height, so
-// which ones these are follows from how far the list is scrolled.
+// A virtualized list: only the visible rows are in the DOM. All rows have the same height, so the
+// scroll position determines which are visible.
 
 import {html, nothing} from './vendor/lit-html.js'
 import {app} from './app.js'
-import {link} from './address.js'
-import {icon} from './parts.js'
+import {link} from './route.js'
+import {icon} from './components.js'
 
 /** @typedef {import('./app.js').Template} Template */
 
 /** @template T
  * @typedef {object} Rows
- * @property {string} name of the list, for screen readers
+ * @property {string} name the list's label for screen readers
  * @property {T[]} items
- * @property {(item: T) => string} href where a row leads
+ * @property {(item: T) => string} href the row's link target
  * @property {(item: T) => boolean} selected
- * @property {(item: T) => Template} row what is in it
- * @property {(item: T) => string} [look] a class of the row
+ * @property {(item: T) => Template} row the row's content
+ * @property {(item: T) => string} [className] the row's CSS class
  */
 
-/** The height of a row in pixels; style.css has the same. */
-const height = 44
+/** The height of a row in pixels. It must match style.css. */
+const rowHeight = 44
 
-/** How far each list is scrolled, and which row was selected where.
- * @type {Map<string, {top: number, href: string, chosen: number}>} */
-const places = new Map()
+/** The scroll position and selected row of each list, by name.
+ * @type {Map<string, {top: number, href: string, selectedIndex: number}>} */
+const listStates = new Map()
 
-/** The list that was drawn last: the next one is drawn into the same elements. */
-let drawn = ''
+/** The name of the list that was drawn last. The next list reuses its DOM elements. */
+let lastDrawn = ''
 
-/** @type {WeakMap<object, {wanted: string, result: any}>} */
+/** @type {WeakMap<object, {query: string, result: any}>} */
 const results = new WeakMap()
 
-/** Computes a list from an answer when the answer or the search is new, and not at every drawing:
- * a list that is scrolled is drawn sixty times a second.
- * @template T @param {object} answer @param {string} wanted @param {() => T[]} compute @returns {T[]} */
-export function once(answer, wanted, compute) {
-  const last = results.get(answer)
-  if (last?.wanted === wanted) return last.result
+/** Caches the result of compute until the response or the query changes. A list is redrawn 60 times per
+ * second while it scrolls.
+ * @template T @param {object} response @param {string} query @param {() => T[]} compute @returns {T[]} */
+export function memoize(response, query, compute) {
+  const last = results.get(response)
+  if (last?.query === query) return last.result
   const result = compute()
-  results.set(answer, {wanted, result})
+  results.set(response, {query, result})
   return result
 }
 
 /** @template T @param {Rows<T>} rows @returns {Template} */
-export function rows({name, items, href, selected, row, look}) {
-  const place = places.get(name) ?? {top: 0, href: '', chosen: -1}
-  places.set(name, place)
-  const chosen = items.findIndex(selected)
-  app.list = {hrefs: /** @type {any} */ ({length: items.length, at: (/** @type {number} */ i) => href(items[i])}), selected: chosen}
-  const first = Math.max(0, Math.min(Math.floor(place.top / height), items.length) - 8)
-  const shown = items.slice(first, first + Math.ceil(innerHeight / height) + 16)
-  if (drawn !== name || !box()) app.draw(() => scroll(place.top))
-  drawn = name
-  if (chosen >= 0) {
-    const moved = chosen !== place.chosen && inSight(place.chosen, place.top)
-    if (moved || place.href !== href(items[chosen])) app.draw(() => reveal(chosen))
-    Object.assign(place, {href: href(items[chosen]), chosen})
+export function rows({name, items, href, selected, row, className}) {
+  const state = listStates.get(name) ?? {top: 0, href: '', selectedIndex: -1}
+  listStates.set(name, state)
+  const selectedIndex = items.findIndex(selected)
+  app.list = {hrefs: /** @type {any} */ ({length: items.length, at: (/** @type {number} */ i) => href(items[i])}), selected: selectedIndex}
+  const first = Math.max(0, Math.min(Math.floor(state.top / rowHeight), items.length) - 8)
+  const visible = items.slice(first, first + Math.ceil(innerHeight / rowHeight) + 16)
+  if (lastDrawn !== name || !listElement()) app.draw(() => scroll(state.top))
+  lastDrawn = name
+  if (selectedIndex >= 0) {
+    const moved = selectedIndex !== state.selectedIndex && isVisible(state.selectedIndex, state.top)
+    if (moved || state.href !== href(items[selectedIndex])) app.draw(() => reveal(selectedIndex))
+    Object.assign(state, {href: href(items[selectedIndex]), selectedIndex})
   }
-  return html`<div class="rows" tabindex="-1" @scroll=${(/** @type {Event} */ e) => { place.top = /** @type {HTMLElement} */ (e.target).scrollTop; app.draw() }}>
-    <ul aria-label=${name} .style=${`height:${items.length * height}px;padding-top:${first * height}px`}>
-      ${shown.map((item, i) => html`<li aria-setsize=${items.length} aria-posinset=${first + i + 1}>
-        <a class="row ${look?.(item) ?? ''}" href=${href(item)} aria-current=${first + i === chosen ? 'true' : nothing}>${row(item)}</a></li>`)}
+  return html`<div class="rows" tabindex="-1" @scroll=${(/** @type {Event} */ e) => { state.top = /** @type {HTMLElement} */ (e.target).scrollTop; app.draw() }}>
+    <ul aria-label=${name} .style=${`height:${items.length * rowHeight}px;padding-top:${first * rowHeight}px`}>
+      ${visible.map((item, i) => html`<li aria-setsize=${items.length} aria-posinset=${first + i + 1}>
+        <a class="row ${className?.(item) ?? ''}" href=${href(item)} aria-current=${first + i === selectedIndex ? 'true' : nothing}>${row(item)}</a></li>`)}
     </ul></div>`
 }
 
-const box = () => /** @type {HTMLElement | null} */ (document.querySelector('.rows'))
+const listElement = () => /** @type {HTMLElement | null} */ (document.querySelector('.rows'))
 
 /** @param {number} top */
 function scroll(top) {
-  const list = box()
+  const list = listElement()
   if (list) list.scrollTop = top
 }
 
-/** Whether a row was in sight when the list was scrolled that far.
+/** Reports whether row i is visible at scroll position top.
  * @param {number} i @param {number} top */
-const inSight = (i, top) => (i + 1) * height > top && i * height < top + (box()?.clientHeight ?? 0)
+const isVisible = (i, top) => (i + 1) * rowHeight > top && i * rowHeight < top + (listElement()?.clientHeight ?? 0)
 
-/** Scrolls the list so that a row is in sight.
+/** Scrolls the list so that row i is visible.
  * @param {number} i */
 function reveal(i) {
-  const {scrollTop = 0, clientHeight = 0} = box() ?? {}
-  scroll(Math.min(i * height, Math.max(scrollTop, (i + 1) * height - clientHeight)))
+  const {scrollTop = 0, clientHeight = 0} = listElement() ?? {}
+  scroll(Math.min(i * rowHeight, Math.max(scrollTop, (i + 1) * rowHeight - clientHeight)))
 }
 
-/** The field that filters a list; what is in it stands in the address.
- * @param {string} placeholder @param {string} [name] of the part of the query */
+/** Renders the filter field of a list. Its value is stored in the route.
+ * @param {string} placeholder @param {string} [name] the query parameter */
 export const filter = (placeholder, name = 'q') => html`<label class="filter">${icon('search')}
-  <input type="search" aria-label=${placeholder} placeholder=${placeholder} .value=${app.at.query[name] ?? ''} spellcheck="false" autocomplete="off"
-    @input=${(/** @type {Event} */ e) => app.refine({[name]: /** @type {HTMLInputElement} */ (e.target).value})}><kbd>/</kbd></label>`
+  <input type="search" aria-label=${placeholder} placeholder=${placeholder} .value=${app.route.query[name] ?? ''} spellcheck="false" autocomplete="off"
+    @input=${(/** @type {Event} */ e) => app.updateQuery({[name]: /** @type {HTMLInputElement} */ (e.target).value})}><kbd>/</kbd></label>`
 
-/** A list with what is selected in it side by side; on a narrow screen one of them.
+/** Renders a list next to the details of the selected item. A narrow screen shows only one of the two.
  * @param {Template} list @param {Template | typeof nothing} detail */
 export const sideBySide = (list, detail) => html`<div class="split ${detail === nothing ? '' : 'open'}">
   <section class="list">${list}</section>${detail === nothing ? nothing : html`<article class="detail" tabindex="-1">
-    <a class="up" href=${link(app.at.page, '', app.at.query)}>${icon('back')} All</a>${detail}</article>`}</div>`
+    <a class="up" href=${link(app.route.page, '', app.route.query)}>${icon('back')} All</a>${detail}</article>`}</div>`

@@ -1,121 +1,121 @@
-// What the page shows, as it changes: one connection for all questions, and none while
-// the tab is hidden. The agent's side, and the form of the lines, is live.go.
+// Live updates. All watched paths share one connection, which is closed while the tab is hidden.
+// live.go has the server side and describes the line format.
 
 import {parseJSON} from './api.js'
 import {inDatacenter} from './datacenter.js'
 import {credentials} from './token.js'
 
-/** @typedef {{status: number, leader: boolean, age: number, index: string, filtered?: boolean, body?: any, error?: string}} Answer */
+/** @typedef {{status: number, leader: boolean, age: number, index: string, filtered?: boolean, body?: any, error?: string}} LiveResponse */
 
-/** How long the connection may be silent. The agent sends something every 5 seconds. */
-const silence = 12_000
+/** The longest the connection may be idle, in milliseconds. The agent sends a line every 5 seconds. */
+const idleTimeout = 12_000
 
 export class Live {
-  /** @type {Map<string, Answer>} the last answer to each question */
-  answers = new Map()
-  /** @type {'connecting' | 'live' | 'cut' | 'refused'} */
+  /** @type {Map<string, LiveResponse>} the latest response for each path */
+  responses = new Map()
+  /** @type {'connecting' | 'live' | 'disconnected' | 'rejected'} */
   state = 'connecting'
-  /** The HTTP status with which the agent, or a proxy before it, refused to answer. */
-  refusal = 0
-  /** When the last line came; 0: none has. */
-  heard = 0
-  /** The version of the page that the agent had at first, and whether it has another one now. */
+  /** The HTTP status with which the agent or a proxy rejected the connection, or 0. */
+  rejectedStatus = 0
+  /** The time when the last line arrived, or 0 if none has. */
+  lastReceived = 0
+  /** The page version that the agent first reported, and whether it has changed since. */
   version = ''
-  newer = false
+  hasNewVersion = false
 
   /** @type {string[]} */
-  #asks = []
+  #paths = []
   /** @type {AbortController | undefined} */
-  #open
+  #controller
   #failures = 0
   #retry = 0
 
-  /** @param {(ask: string, answer: Answer | undefined, before: Answer | undefined) => void} changed */
-  constructor(changed) {
-    this.changed = changed
+  /** @param {(path: string, response: LiveResponse | undefined, before: LiveResponse | undefined) => void} onChange */
+  constructor(onChange) {
+    this.onChange = onChange
     document.addEventListener('visibilitychange', () => (document.hidden ? this.#close() : this.#connect()))
     addEventListener('online', () => this.#connect())
   }
 
-  /** Asks these questions from now on, paths that begin with /v1/. What was answered stays,
-   * so that the way back to a list does not flicker.
-   * @param {string[]} asks */
-  follow(asks) {
-    if (asks.join('\n') === this.#asks.join('\n')) return
-    this.#asks = asks
-    for (const [ask, answer] of this.answers) if (!asks.includes(ask)) answer.index = '' // rights can change while the index stays
-    if (this.answers.size > 40) for (const ask of this.answers.keys()) if (!asks.includes(ask)) this.answers.delete(ask)
+  /** Replaces the set of watched paths, which start with /v1/. Earlier responses stay cached, so that
+   * navigating back to a list does not flicker.
+   * @param {string[]} paths */
+  watch(paths) {
+    if (paths.join('\n') === this.#paths.join('\n')) return
+    this.#paths = paths
+    for (const [path, response] of this.responses) if (!paths.includes(path)) response.index = '' // permissions can change without the index changing
+    if (this.responses.size > 40) for (const path of this.responses.keys()) if (!paths.includes(path)) this.responses.delete(path)
     this.#connect()
   }
 
   #close() {
     clearTimeout(this.#retry)
-    this.#open?.abort()
-    this.#open = undefined
+    this.#controller?.abort()
+    this.#controller = undefined
   }
 
   async #connect() {
     this.#close()
-    if (document.hidden || this.#asks.length === 0) return
-    const open = (this.#open = new AbortController())
-    const asks = this.#asks
-    const query = asks.map(ask => 'ask=' + encodeURIComponent(since(inDatacenter(ask), this.answers.get(ask)))).join('&')
-    this.refusal = 0
+    if (document.hidden || this.#paths.length === 0) return
+    const controller = (this.#controller = new AbortController())
+    const paths = this.#paths
+    const query = paths.map(path => 'ask=' + encodeURIComponent(withIndex(inDatacenter(path), this.responses.get(path)))).join('&')
+    this.rejectedStatus = 0
     try {
-      const answer = await fetch('live?' + query, {signal: open.signal, headers: credentials()})
-      if (answer.status >= 400 && answer.status < 500) this.refusal = answer.status
-      if (!answer.ok || !answer.body) throw new Error(`the agent answered ${answer.status}`)
-      await lines(answer.body, open, line => this.#heard(asks, line))
+      const response = await fetch('live?' + query, {signal: controller.signal, headers: credentials()})
+      if (response.status >= 400 && response.status < 500) this.rejectedStatus = response.status
+      if (!response.ok || !response.body) throw new Error(`the agent returned status ${response.status}`)
+      await readLines(response.body, controller, line => this.#handleLine(paths, line))
     } catch {
-      // cut: by us, by the network, or by an agent that stops
+      // we aborted, the network failed, or the agent stopped
     }
-    if (this.#open !== open) return // another connection has taken over
-    this.state = this.refusal ? 'refused' : 'cut'
-    this.changed('', undefined, undefined)
+    if (this.#controller !== controller) return // a newer connection replaced this one
+    this.state = this.rejectedStatus ? 'rejected' : 'disconnected'
+    this.onChange('', undefined, undefined)
     this.#retry = setTimeout(() => this.#connect(), Math.min(300 * 2 ** this.#failures++, 5000))
   }
 
-  /** @param {string[]} asks @param {string} text */
-  #heard(asks, text) {
+  /** @param {string[]} paths @param {string} text */
+  #handleLine(paths, text) {
     const line = parseJSON(text)
-    const revived = this.state !== 'live'
+    const reconnected = this.state !== 'live'
     this.state = 'live'
-    this.heard = Date.now()
+    this.lastReceived = Date.now()
     this.#failures = 0
     if (line.version !== undefined) {
       this.version ||= line.version
-      this.newer = line.version !== this.version
+      this.hasNewVersion = line.version !== this.version
     }
     if (line.ask === undefined) {
-      if (revived) this.changed('', undefined, undefined)
+      if (reconnected) this.onChange('', undefined, undefined)
       return
     }
-    const ask = asks[line.ask]
-    const before = this.answers.get(ask)
-    if (line.error && line.status !== 403 && before?.body !== undefined) line.body = before.body // old, but better than nothing
-    this.answers.set(ask, line)
-    this.changed(ask, line, before)
+    const path = paths[line.ask]
+    const before = this.responses.get(path)
+    if (line.error && line.status !== 403 && before?.body !== undefined) line.body = before.body // stale data is better than none
+    this.responses.set(path, line)
+    this.onChange(path, line, before)
   }
 }
 
-/** A question that only news answer, if there was an answer before.
- * @param {string} ask @param {Answer | undefined} before */
-function since(ask, before) {
-  if (!before?.index) return ask
-  return ask + (ask.includes('?') ? '&' : '?') + 'index=' + before.index
+/** Turns path into a blocking query if there is a previous response.
+ * @param {string} path @param {LiveResponse | undefined} before */
+function withIndex(path, before) {
+  if (!before?.index) return path
+  return path + (path.includes('?') ? '&' : '?') + 'index=' + before.index
 }
 
-/** Calls each for every line, until the stream ends or has been silent for too long.
- * @param {ReadableStream<Uint8Array>} body @param {AbortController} open @param {(line: string) => void} each */
-async function lines(body, open, each) {
+/** Calls onLine for every line, until the stream ends or is idle for too long.
+ * @param {ReadableStream<Uint8Array>} body @param {AbortController} controller @param {(line: string) => void} onLine */
+async function readLines(body, controller, onLine) {
   const reader = body.pipeThrough(/** @type {any} */ (new TextDecoderStream())).getReader()
-  let begun = ''
+  let partialLine = ''
   for (;;) {
-    const timeout = setTimeout(() => open.abort(), silence)
+    const timeout = setTimeout(() => controller.abort(), idleTimeout)
     const {done, value} = await reader.read().finally(() => clearTimeout(timeout))
     if (done) return
-    const parts = (begun + value).split('\n')
-    begun = parts.pop() ?? ''
-    parts.forEach(each)
+    const parts = (partialLine + value).split('\n')
+    partialLine = parts.pop() ?? ''
+    parts.forEach(onLine)
   }
 }

@@ -1,43 +1,44 @@
-// Puts the page together: the address says what to ask, answers and keys have it drawn again.
+// The entry point. The route determines which paths to watch, and responses and key presses trigger
+// redraws.
 
 import {render} from './vendor/lit-html.js'
-import {app, attempt} from './app.js'
-import {link, parse} from './address.js'
-import {elsewhere} from './datacenter.js'
+import {app, tryOr} from './app.js'
+import {link, parse} from './route.js'
+import {datacenterURL} from './datacenter.js'
 import {frame} from './frame.js'
-import {listen} from './keys.js'
+import {listenForShortcuts} from './keys.js'
 import {Live} from './live.js'
 import {pageOf} from './pages.js'
-import {note, questions} from './pulse.js'
-import {remembered} from './theme.js'
+import {recordChanges, sharedPaths} from './clusterstate.js'
+import {restoreTheme} from './theme.js'
 
 const root = /** @type {HTMLElement} */ (document.getElementById('page'))
 
-app.live = new Live((question, answer, before) => {
-  if (answer) attempt(() => note(question, answer, before), () => {})
+app.live = new Live((path, response, before) => {
+  if (response) tryOr(() => recordChanges(path, response, before), () => {})
   app.draw()
 })
 
 let drawn = false
-app.painted(() => {
+app.setRenderer(() => {
   if (!drawn) root.replaceChildren()
   drawn = true
-  document.title = [app.at.id, pageOf(app.at.page).title, 'Praetor'].filter(Boolean).join(' · ')
+  document.title = [app.route.id, pageOf(app.route.page).title, 'Praetor'].filter(Boolean).join(' · ')
   app.list = {hrefs: [], selected: -1}
-  attempt(() => app.live.follow([...questions(), ...pageOf(app.at.page).asks(app.at)]), () => {}) // an answer can raise a question
+  tryOr(() => app.live.watch([...sharedPaths(), ...pageOf(app.route.page).paths(app.route)]), () => {}) // a response can add paths to watch
   render(frame(), root)
 })
 
-/** Goes where the address leads. */
-function go() {
-  const {page, id, query, dc} = (app.at = parse(location.hash))
-  if (dc) location.replace(elsewhere(dc, link(page, id, query)))
+/** Shows the route in the URL. */
+function navigate() {
+  const {page, id, query, dc} = (app.route = parse(location.hash))
+  if (dc) location.replace(datacenterURL(dc, link(page, id, query)))
   app.draw()
 }
-addEventListener('hashchange', go)
+addEventListener('hashchange', navigate)
 addEventListener('resize', () => app.draw())
-setInterval(() => app.draw(), 10_000) // times are relative
+setInterval(() => app.draw(), 10_000) // refresh relative times
 
-remembered()
-listen()
-go()
+restoreTheme()
+listenForShortcuts()
+navigate()

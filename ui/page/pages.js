@@ -1,4 +1,4 @@
-// All pages, in the order of the menu.
+// All pages, in menu order.
 
 import {services} from './pages/services.js'
 import {nodes} from './pages/nodes.js'

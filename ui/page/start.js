@@ -1,11 +1,10 @@
-// Runs before the modules of the page. If one of them cannot be loaded, for example because the agent
-// is replaced by a newer one in that moment, it says so in the place where the page would be, and
-// tries again.
+// Runs before the page's modules. If a module fails to load, for example because the agent is being
+// upgraded, this script shows an error in place of the page and retries.
 
 addEventListener('error', () => {
-  const place = document.querySelector('.start')
-  if (!place || place.matches('[role=alert]')) return
-  place.setAttribute('role', 'alert')
-  place.textContent = 'The page could not be loaded. Trying again…'
+  const placeholder = document.querySelector('.start')
+  if (!placeholder || placeholder.matches('[role=alert]')) return
+  placeholder.setAttribute('role', 'alert')
+  placeholder.textContent = 'The page could not be loaded. Retrying…'
   setTimeout(() => location.reload(), 3000)
 }, true)

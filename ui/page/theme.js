@@ -1,19 +1,19 @@
-// Dark or light: as the system has it, until somebody chooses.
+// The color theme, which follows the system setting until the user chooses one.
 
-import {toast} from './parts.js'
+import {toast} from './components.js'
 
 const key = 'praetor:theme'
 const choices = ['light dark', 'dark', 'light']
-const names = ['Colours as the system has them', 'Dark', 'Light']
+const names = ['System theme', 'Dark theme', 'Light theme']
 
 /** @param {string} scheme */
 const apply = scheme => { document.documentElement.style.colorScheme = scheme }
 
-/** Applies what was chosen before. */
-export const remembered = () => apply(localStorage.getItem(key) ?? choices[0])
+/** Applies the saved theme. */
+export const restoreTheme = () => apply(localStorage.getItem(key) ?? choices[0])
 
-/** Goes on to the next choice. */
-export function theme() {
+/** Switches to the next theme. */
+export function cycleTheme() {
   const next = (choices.indexOf(localStorage.getItem(key) ?? choices[0]) + 1) % choices.length
   localStorage.setItem(key, choices[next])
   apply(choices[next])

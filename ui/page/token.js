@@ -1,8 +1,8 @@
-// The token that the reader has signed in with. It travels in a header, and never in an address.
+// The token that the user signed in with. It is sent in a header, never in a URL.
 
 const key = 'praetor:token'
 
-/** The secret, or "". A browser may forbid storage, and the tests of the logic have none. */
+/** The token's secret, or "". Storage may be blocked by the browser, and is absent in unit tests. */
 export const secret = (() => {
   try {
     return sessionStorage.getItem(key) ?? localStorage.getItem(key) ?? ''
@@ -14,8 +14,9 @@ export const secret = (() => {
 /** @param {string} [token] @returns {Record<string, string>} */
 export const credentials = (token = secret) => (token ? {'X-Consul-Token': token} : {})
 
-/** Uses another token, or none. It loads the page again, so nothing stays that only the old one may see.
- * @param {string} token @param {boolean} [keep] after the tab is closed */
+/** Switches to another token, or signs out if token is empty. It reloads the page, which clears any
+ * data that only the old token could read.
+ * @param {string} token @param {boolean} [keep] whether to stay signed in after the tab closes */
 export function useToken(token, keep) {
   sessionStorage.removeItem(key)
   localStorage.removeItem(key)

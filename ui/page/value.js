@@ -1,4 +1,4 @@
-// The values of keys: bytes that are shown as text only if nothing is lost on the way back.
+// Conversions for key values. A value is shown as text only if it converts back to the same bytes.
 
 /** @typedef {{text: string, crlf: boolean}} Text */
 
@@ -14,8 +14,8 @@ export function toBase64(bytes) {
   return btoa(text)
 }
 
-/** The text that the bytes are, or null if a text field would change them. A text field knows
- * only "\n", so lines that all end in "\r\n" are remembered, and a mixture is no text.
+/** Decodes bytes as text, or returns null if a text field would alter them. A text field supports only
+ * "\n", so consistent "\r\n" line endings are recorded in crlf, and mixed line endings count as binary.
  * @param {Uint8Array} bytes @returns {Text | null} */
 export function textOf(bytes) {
   let text
@@ -30,18 +30,18 @@ export function textOf(bytes) {
   return plain.replaceAll('\n', '\r\n') === text ? {text: plain, crlf: true} : null
 }
 
-/** Bytes as somebody can edit them: sixteen a line, two digits each.
+/** Formats bytes as editable hex, 16 bytes per line.
  * @param {Uint8Array} bytes */
 export function hexOf(bytes) {
   return [...bytes].map((byte, i) => byte.toString(16).padStart(2, '0') + (i % 16 === 15 ? '\n' : ' ')).join('').trimEnd()
 }
 
-/** Says what is wrong with a text of hex digits, or "".
+/** Returns an error message if text is not valid hex, or "".
  * @param {string} text */
-export function hexFault(text) {
-  const wrong = /[^\s\da-f]/i.exec(text)
-  if (wrong) return `"${wrong[0]}" is no hex digit.`
-  return text.replace(/\s/g, '').length % 2 ? 'A digit is missing: each byte has two.' : ''
+export function hexError(text) {
+  const invalid = /[^\s\da-f]/i.exec(text)
+  if (invalid) return `"${invalid[0]}" is not a hex digit.`
+  return text.replace(/\s/g, '').length % 2 ? 'A digit is missing: each byte needs two hex digits.' : ''
 }
 
 /** @param {Text & {hex?: boolean}} text @returns {Uint8Array} */
@@ -50,23 +50,23 @@ export function bytesFrom({text, crlf, hex}) {
   return new TextEncoder().encode(crlf ? text.replaceAll('\n', '\r\n') : text)
 }
 
-/** A dump of bytes as xxd prints it, of the first lines only.
- * @param {Uint8Array} bytes @param {number} [most] */
-export function hexDump(bytes, most = 512) {
+/** Formats the first maxLines lines of a hex dump, like xxd.
+ * @param {Uint8Array} bytes @param {number} [maxLines] */
+export function hexDump(bytes, maxLines = 512) {
   const lines = []
-  for (let at = 0; at < bytes.length && lines.length < most; at += 16) {
-    const row = [...bytes.subarray(at, at + 16)]
+  for (let offset = 0; offset < bytes.length && lines.length < maxLines; offset += 16) {
+    const row = [...bytes.subarray(offset, offset + 16)]
     const hex = row.map(b => b.toString(16).padStart(2, '0')).join(' ')
     const plain = row.map(b => (b >= 0x20 && b < 0x7f ? String.fromCharCode(b) : '.')).join('')
-    lines.push(`${at.toString(16).padStart(8, '0')}  ${hex.padEnd(47)}  ${plain}`)
+    lines.push(`${offset.toString(16).padStart(8, '0')}  ${hex.padEnd(47)}  ${plain}`)
   }
-  if (bytes.length > most * 16) lines.push(`… and ${bytes.length - most * 16} bytes more`)
+  if (bytes.length > maxLines * 16) lines.push(`… and ${bytes.length - maxLines * 16} more bytes`)
   return lines.join('\n')
 }
 
-/** Says what is wrong with a text that looks like JSON, by its key's name or its first letter.
- * @param {string} key @param {string} text @returns {string} "" if nothing is */
-export function jsonFault(key, text) {
+/** Validates text as JSON if the key's name or the first character suggests that it is JSON.
+ * @param {string} key @param {string} text @returns {string} the error message, or "" */
+export function jsonError(key, text) {
   if (!key.endsWith('.json') && !/^\s*[[{]/.test(text)) return ''
   try {
     JSON.parse(text)
@@ -76,10 +76,10 @@ export function jsonFault(key, text) {
   }
 }
 
-/** Marks the lines of two texts that the other does not have.
+/** Marks the lines that appear in only one of two texts.
  * @param {string} left @param {string} right
  * @returns {{left: {line: string, only: boolean}[], right: {line: string, only: boolean}[]}} */
-export function compare(left, right) {
+export function diffLines(left, right) {
   const lines = [left.split('\n'), right.split('\n')]
   const sets = lines.map(l => new Set(l))
   const marked = (/** @type {number} */ side) => lines[side].map(line => ({line, only: !sets[1 - side].has(line)}))

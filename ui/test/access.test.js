@@ -1,5 +1,5 @@
-// The page in a real browser, before a cluster that denies by default. An administrator works on a
-// server, and a developer with a narrow token on a client agent.
+// Browser tests against a cluster with default-deny ACLs. An administrator uses a server, and a
+// developer with a restricted token uses a client agent.
 
 import assert from 'node:assert/strict'
 import {execSync} from 'node:child_process'
@@ -10,20 +10,20 @@ import {Cluster, until} from './cluster.js'
 
 const cluster = new Cluster('11111111-2222-4333-8444-555555555555')
 const rules = 'key_prefix "config/web/" { policy = "read" }\nservice "web" { policy = "read" }\nnode "web1" { policy = "read" }\n'
-const complaints = []
+const browserErrors = []
 let browser, admin, developer, token
 
-/** A tab on an agent, and what a person does in it. */
-async function person(agent) {
-  const page = await newTab(browser, complaints)
-  page.on('request', request => { if ([cluster.token, token?.SecretID].some(secret => secret && request.url().includes(secret))) complaints.push('a secret is in an address') })
-  const press = name => page.getByRole('button', {name, exact: true}).last().click() // the dialog is last
+/** Opens a tab on an agent, and returns helpers that act as a user in it. */
+async function openUser(agent) {
+  const page = await newTab(browser, browserErrors)
+  page.on('request', request => { if ([cluster.token, token?.SecretID].some(secret => secret && request.url().includes(secret))) browserErrors.push('a secret appeared in a URL') })
+  const press = name => page.getByRole('button', {name, exact: true}).last().click() // the dialog comes last in the DOM
   const field = label => page.locator('dialog[open]').getByLabel(label)
-  const reloads = action => Promise.all([page.waitForEvent('load'), action()])
+  const waitForReload = action => Promise.all([page.waitForEvent('load'), action()])
   return {
-    page, press, field, reloads,
+    page, press, field, waitForReload,
     open: address => visit(page, cluster.url(agent) + 'ui/', address),
-    sees: text => page.getByText(text).filter({visible: true}).first().waitFor(),
+    expectText: text => page.getByText(text).filter({visible: true}).first().waitFor(),
     row: text => page.locator('.row').filter({has: page.locator('b, .branch', {hasText: text})}),
     async submit(name) {
       await press(name)
@@ -32,17 +32,17 @@ async function person(agent) {
     async signIn(secret) {
       await press('Sign in')
       await field('Secret').fill(secret)
-      await reloads(() => press('Use this token'))
+      await waitForReload(() => press('Use this token'))
     },
   }
 }
 
 before(async () => {
   await cluster.up()
-  await cluster.fill()
+  await cluster.populate()
   browser = await launch()
-  admin = await person('s1')
-  developer = await person('web1')
+  admin = await openUser('s1')
+  developer = await openUser('web1')
 })
 
 after(async () => {
@@ -50,20 +50,20 @@ after(async () => {
   await cluster.down()
 })
 
-test('without a token the page offers to sign in, and refuses a wrong one', async () => {
+test('the page offers sign-in and rejects an unknown token', async () => {
   await admin.open('services')
-  await admin.sees('You have not signed in')
+  await admin.expectText('You are not signed in')
   await admin.press('Sign in')
   await admin.field('Secret').fill('wrong')
   await admin.press('Use this token')
-  await admin.sees('No token has this secret')
+  await admin.expectText('No token has this secret')
   await admin.submit('Cancel')
   await admin.signIn(cluster.token)
   await admin.row('postgres').waitFor()
-  assert.equal(await admin.page.evaluate(() => localStorage.length), 0, 'the token ends with the tab')
+  assert.equal(await admin.page.evaluate(() => localStorage.length), 0, 'the token must not outlive the tab')
 })
 
-test('a policy, a role and a token are created', async () => {
+test('a policy, a role and a token can be created', async () => {
   await admin.open('access?kind=policy')
   await admin.press('New policy')
   await admin.field('Name').fill('web-read')
@@ -72,7 +72,7 @@ test('a policy, a role and a token are created', async () => {
   await admin.page.locator('dialog [role=alert]', {hasText: 'keys'}).waitFor()
   await admin.field('Rules').fill(rules)
   await admin.press('Copy as')
-  await admin.sees('-name=web-read')
+  await admin.expectText('-name=web-read')
   await admin.submit('Create')
   await admin.page.locator('.detail pre', {hasText: 'config/web/'}).waitFor()
   await assertAccessible(admin.page)
@@ -94,54 +94,54 @@ test('a policy, a role and a token are created', async () => {
   token = (await cluster.get('acl/tokens')).find(t => t.Description === '<img> team')
   assert(token.ExpirationTime && token.Roles[0].Name === 'developers')
   for (const secret of [token.SecretID, cluster.token]) assert(!(await admin.page.content()).includes(secret))
-  for (const name of ['s1', 's2', 's3']) await until(`${name} has the token`, async () => (await cluster.ask(`acl/token/${token.AccessorID}?stale`, name)).ok)
+  for (const name of ['s1', 's2', 's3']) await until(`${name} has the token`, async () => (await cluster.request(`acl/token/${token.AccessorID}?stale`, name)).ok)
 })
 
-test('a token is edited and tried', async () => {
+test('a token can be edited and its permissions checked', async () => {
   await admin.press('Edit…')
   await admin.field('Description').fill('web team')
   await admin.submit('Save')
-  const now = await cluster.get('acl/token/' + token.AccessorID)
-  assert.deepEqual(now, {...token, Description: 'web team', Hash: now.Hash, ModifyIndex: now.ModifyIndex})
-  await admin.press('May it…')
-  await admin.field('Its name').fill('config/web/port')
-  await admin.press('Ask')
-  await admin.sees(/is allowed: .*web-read/)
+  const updated = await cluster.get('acl/token/' + token.AccessorID)
+  assert.deepEqual(updated, {...token, Description: 'web team', Hash: updated.Hash, ModifyIndex: updated.ModifyIndex})
+  await admin.press('Check permissions…')
+  await admin.field('Resource name').fill('config/web/port')
+  await admin.press('Check')
+  await admin.expectText(/is allowed: .*web-read/)
   await admin.submit('Close')
 })
 
-test('with a narrow token each page works, or names the right that is missing', async () => {
+test('with a restricted token, each page works or names the missing permission', async () => {
   await developer.open('services')
   await developer.signIn(token.SecretID)
   await cluster.put('event/fire/deploy', '', 'web1')
   const pages = {
-    'services/web': ['1 instance', 'you need service:read', 'Nothing fails that your token may see'], 'nodes/web1': ['HTTP health', 'you need node:read'],
-    'kv/config/web/port': ['Changed at index', 'you need key:read'], 'sessions': ['you need session:read'], 'cluster': [/You need operator:read/, 'Incarnation'],
-    'members': ['alive', 'you need node:read'], 'events': ['you need event:read'], 'datacenters': ['shown', 'operator:read'],
+    'services/web': ['1 instance', 'you need service:read', 'No failing checks are visible to your token'], 'nodes/web1': ['HTTP health', 'you need node:read'],
+    'kv/config/web/port': ['Modify index', 'you need key:read'], 'sessions': ['you need session:read'], 'cluster': [/You need operator:read/, 'Incarnation'],
+    'members': ['alive', 'you need node:read'], 'events': ['you need event:read'], 'datacenters': ['current', 'operator:read'],
     'access': ['web-read', 'your sign-in'], 'access?kind=token': ['You need acl:read'], 'kv/release': ['You need key:read on release'],
   }
   for (const [address, texts] of Object.entries(pages)) {
     await developer.open(address)
-    for (const text of texts) await developer.sees(text)
+    for (const text of texts) await developer.expectText(text)
     assert.doesNotMatch(await developer.page.locator('main').innerText(), /postgres|web2|nightly/, address)
   }
   await developer.page.getByText('See why').click()
-  await developer.sees('is refused: no rule grants it')
+  await developer.expectText('is denied: no rule grants it')
   await assertAccessible(developer.page)
 })
 
-test('a refused write keeps what was typed, and a download has the value', async () => {
+test('a rejected write preserves the draft, and a download contains the value', async () => {
   await developer.open('kv/config/web/port')
   const [file] = await Promise.all([developer.page.waitForEvent('download'), developer.press('Download')])
   assert.equal(await readFile(await file.path(), 'utf8'), '8080')
   await developer.page.getByLabel('Value of').fill('9090')
   await developer.press('Save')
-  await developer.sees("lacks permission 'key:write'")
+  await developer.expectText("lacks permission 'key:write'")
   assert.equal(await developer.page.getByLabel('Value of').inputValue(), '9090')
   await developer.press('Discard')
 })
 
-test('a changed policy changes an open page, and two who edit it are warned', async () => {
+test('a policy change updates open pages, and a concurrent edit shows a warning', async () => {
   const policy = await cluster.get('acl/policy/name/web-read')
   await developer.open('services')
   await admin.open(`access/${policy.ID}?kind=policy`)
@@ -149,12 +149,12 @@ test('a changed policy changes an open page, and two who edit it are warned', as
   await admin.field('Rules').fill(rules + 'service "redis" { policy = "read" }')
   await cluster.put('acl/policy/' + policy.ID, {...policy, Description: 'theirs'})
   await admin.press('Save')
-  await admin.sees('Somebody else has changed this policy')
+  await admin.expectText('Someone else changed this policy')
   await admin.submit('Save')
   await developer.row('redis').waitFor()
 })
 
-test('the command that a form offers does the same', async () => {
+test('the command copied from a form has the same effect as the form', async () => {
   await admin.open(`access/${token.Roles[0].ID}?kind=role`)
   await admin.press('Edit…')
   await admin.field('Node identities').fill('web1')
@@ -166,7 +166,7 @@ test('the command that a form offers does the same', async () => {
   assert.deepEqual([role.NodeIdentities, role.Policies[0].Name], [[{NodeName: 'web1', Datacenter: 'dc1'}], 'web-read'])
 })
 
-test('a rule that hides another is reported', async () => {
+test('a rule that overrides another produces a warning', async () => {
   await admin.open('access?kind=token')
   await admin.press('New token')
   await admin.field('global-management').check()
@@ -176,19 +176,19 @@ test('a rule that hides another is reported', async () => {
   await admin.submit('Close')
 })
 
-test('all three are deleted, and the page of the deleted token shows nothing more', async () => {
+test('tokens, policies and roles can be deleted, and a deleted token loses access', async () => {
   const policy = await cluster.get('acl/policy/name/web-read')
-  for (const [kind, id, says] of [['token', token.AccessorID, 'will be refused'], ['policy', policy.ID, 'no longer apply to developers'], ['role', token.Roles[0].ID, 'cannot be undone']]) {
+  for (const [kind, id, text] of [['token', token.AccessorID, 'will be rejected'], ['policy', policy.ID, 'no longer apply to developers'], ['role', token.Roles[0].ID, 'cannot be undone']]) {
     await admin.open(`access/${id}?kind=${kind}`)
     await admin.press('Delete…')
-    await admin.sees(says)
+    await admin.expectText(text)
     await admin.submit('Delete')
-    assert(!(await cluster.ask(`acl/${kind}/${id}`, 's1')).ok, kind)
+    assert(!(await cluster.request(`acl/${kind}/${id}`, 's1')).ok, kind)
   }
-  await developer.sees('Your token is not valid')
-  await developer.sees('The agent does not know the token')
-  await developer.reloads(() => developer.press('Sign out'))
-  await developer.sees('You have not signed in')
+  await developer.expectText('Your token is not valid')
+  await developer.expectText('The agent does not recognize the token')
+  await developer.waitForReload(() => developer.press('Sign out'))
+  await developer.expectText('You are not signed in')
 })
 
-test('the browser had nothing to complain about', () => assert.deepEqual(complaints, []))
+test('the browser reported no errors', () => assert.deepEqual(browserErrors, []))

@@ -1,27 +1,27 @@
-// The whole page in a real browser, before a cluster of three servers.
+// Browser tests of the whole page against a three-server cluster.
 
 import assert from 'node:assert/strict'
 import {createServer, request} from 'node:http'
 import {statSync} from 'node:fs'
 import {after, before, test} from 'node:test'
 import {assertAccessible, launch, newTab, visit} from './chromium.js'
-import {Cluster, patience, until} from './cluster.js'
+import {Cluster, timeout, until} from './cluster.js'
 
 const cluster = new Cluster()
 /** @type {import('playwright-core').Browser} */
 let browser
 /** @type {import('playwright-core').Page} */
 let page
-/** What the browser complained about. @type {string[]} */
-const complaints = []
+/** Errors that the browser reported. @type {string[]} */
+const browserErrors = []
 
 /** @param {string} address @param {string} [agent] */
 const open = (address, agent = 's1') => visit(page, cluster.url(agent) + 'ui/', address)
 
 /** @param {string} text */
-const shown = text => page.getByText(text).filter({visible: true}).first().waitFor()
+const expectText = text => page.getByText(text).filter({visible: true}).first().waitFor()
 
-/** Saves what was typed into a key, and waits until nothing is left to save.
+/** Saves the edited key, waits for the draft to be cleared, and returns the stored value.
  * @param {string} key @param {string} [dc] */
 async function save(key, dc = 'dc1') {
   await page.getByRole('button', {name: 'Save', exact: true}).click()
@@ -29,14 +29,14 @@ async function save(key, dc = 'dc1') {
   return cluster.value(key, dc)
 }
 
-/** The field with the value of a key. @param {string} key */
-const valueOf = key => page.getByRole('textbox', {name: 'Value of ' + key})
+/** Returns the text field that holds a key's value. @param {string} key */
+const valueField = key => page.getByRole('textbox', {name: 'Value of ' + key})
 
 before(async () => {
   await cluster.up()
-  await cluster.fill()
+  await cluster.populate()
   browser = await launch()
-  page = await newTab(browser, complaints)
+  page = await newTab(browser, browserErrors)
 })
 
 after(async () => {
@@ -44,129 +44,129 @@ after(async () => {
   await cluster.down()
 })
 
-test('a service turns critical before one\'s eyes', async () => {
+test('an open page shows a service becoming critical', async () => {
   await open('services/web')
-  await shown('2 instances')
-  await shown('services are healthy') // the page must have seen the state before
+  await expectText('2 instances')
+  await expectText('services are healthy') // the page must see the healthy state first
   await cluster.put('agent/check/update/http-web', {Status: 'critical', Output: 'connection refused'}, 'web2')
-  await shown('web fails on web2')
+  await expectText('web is failing on web2')
   await page.locator('.instance.critical', {hasText: 'connection refused'}).waitFor()
   await cluster.put('agent/check/update/http-web', {Status: 'passing', Output: '200 OK'}, 'web2')
-  await shown('services are healthy')
+  await expectText('services are healthy')
   await page.locator('nav').getByText('Events').click()
-  await shown('web on web2: HTTP health is critical')
+  await expectText('web on web2: HTTP health is critical')
 })
 
-test('nobody loses what they write when two edit a key', async () => {
+test('concurrent edits of a key lose no data', async () => {
   await open('kv/config/web/banner')
-  await valueOf('config/web/banner').fill('Free shipping today')
+  await valueField('config/web/banner').fill('Free shipping today')
   await cluster.put('kv/config/web/banner?flags=9', 'Free shipping in June')
-  await shown('Somebody else has changed this key')
-  assert(await page.getByRole('button', {name: 'Save'}).isDisabled(), 'one cannot save before one has looked')
-  await page.getByRole('button', {name: 'Go on with mine'}).click()
+  await expectText('Someone else changed this key')
+  assert(await page.getByRole('button', {name: 'Save'}).isDisabled(), 'Save must be disabled until the conflict is resolved')
+  await page.getByRole('button', {name: 'Keep mine'}).click()
   assert.equal(await save('config/web/banner'), 'Free shipping today')
 })
 
-test('flags, line ends and bytes that are no text survive', async () => {
+test('editing preserves flags, line endings and binary values', async () => {
   await cluster.put('kv/dos?flags=18446744073709551615', 'one\r\ntwo\r\n')
   await open('kv/dos')
-  await valueOf('dos').press('Control+End')
+  await valueField('dos').press('Control+End')
   await page.keyboard.type('three')
   await page.keyboard.press('Control+s')
-  await until('it is saved', async () => await cluster.value('dos') === 'one\r\ntwo\r\nthree')
-  assert.match(await (await cluster.ask('kv/dos', 's1')).text(), /"Flags":18446744073709551615,/)
+  await until('the key is saved', async () => await cluster.value('dos') === 'one\r\ntwo\r\nthree')
+  assert.match(await (await cluster.request('kv/dos', 's1')).text(), /"Flags":18446744073709551615,/)
   await cluster.put('kv/picture', Uint8Array.from([0x89, 0x50, 0x4e, 0x47, 0, 255]))
   await open('kv/picture')
-  await shown('89 50 4e 47 00 ff')
+  await expectText('89 50 4e 47 00 ff')
   await page.getByRole('button', {name: 'Edit as hex'}).click()
-  const value = valueOf('picture')
+  const value = valueField('picture')
   await value.fill('89 50 4e 4')
-  await shown('A digit is missing')
+  await expectText('A digit is missing')
   assert(await page.getByRole('button', {name: 'Save'}).isDisabled(), 'half a byte cannot be saved')
   await value.fill('89 50 4e 48\n00 FF 01')
   await save('picture')
-  const saved = await (await cluster.ask('kv/picture?raw', 's1')).arrayBuffer()
+  const saved = await (await cluster.request('kv/picture?raw', 's1')).arrayBuffer()
   assert.deepEqual([...new Uint8Array(saved)], [0x89, 0x50, 0x4e, 0x48, 0, 255, 1])
 })
 
-test('the way to a key is in the tree, however deep it is', async () => {
+test('the tree shows the path to a key at any depth', async () => {
   const row = (/** @type {string} */ text) => page.locator('.row', {hasText: text}).waitFor()
   const key = (/** @type {number} */ depth) => Array.from({length: depth}, (_, i) => `level${i + 1}/`).join('') + 'leaf'
   await cluster.put('kv/' + key(9), '')
   await cluster.put('kv/level1/beside', '')
   await open('kv/' + key(9))
   await row('level9/')
-  await row('beside') // so the answers about these folders are there
+  await row('beside') // the folder listings have arrived
   await open('events')
-  await cluster.put('kv/' + key(40), '') // which makes some of them old
+  await cluster.put('kv/' + key(40), '') // makes some of the cached listings stale
   await open('kv/' + key(40))
   await row('level40/')
   await page.locator('.row[aria-current]', {hasText: 'leaf'}).waitFor()
   await open('kv/' + key(9))
-  await row('level10/') // its neighbour
+  await row('level10/') // sibling of the selected key
   await cluster.put('kv/level1/level2/late', '')
   await row('late')
   await open('events')
-  await cluster.ask('kv/level1/?recurse', 's1', {method: 'DELETE'})
+  await cluster.request('kv/level1/?recurse', 's1', {method: 'DELETE'})
 })
 
-test('an instance is deregistered after a question that says who brings it back', async () => {
+test('the deregister dialog explains whether the instance will return', async () => {
   const instances = async () => (await cluster.get('catalog/service/search')).map((/** @type {any} */ i) => i.Node).sort()
-  const ask = async (/** @type {string} */ node, /** @type {string} */ agent) => {
+  const openDeregister = async (/** @type {string} */ node, /** @type {string} */ agent) => {
     await open(`services/search?open=${node}%2Fsearch`, agent)
     await page.getByRole('button', {name: 'Deregister…'}).click()
   }
   await cluster.put('catalog/register', {Node: 'printer', Address: '10.9.9.7', Service: {Service: 'search', Port: 1}})
-  await ask('printer', 's1')
-  await shown('printer has no agent')
+  await openDeregister('printer', 's1')
+  await expectText('printer has no agent')
   await page.locator('dialog').getByText('v1/catalog/deregister').waitFor()
   await page.getByRole('button', {name: 'Deregister', exact: true}).click()
-  await until('the printer has none', async () => (await instances()).join() === 'web1,web2')
+  await until('the instance on printer is removed', async () => (await instances()).join() === 'web1,web2')
   await cluster.put('catalog/deregister', {Node: 'printer'})
-  await ask('web2', 's1')
-  await shown('it will register the instance again')
+  await openDeregister('web2', 's1')
+  await expectText('it will register the instance again')
   await page.getByRole('button', {name: 'Cancel'}).click()
-  await ask('web2', 'web2')
-  await shown('The agent of web2 forgets it')
+  await openDeregister('web2', 'web2')
+  await expectText('The agent on web2 will remove the instance')
   await page.getByRole('button', {name: 'Deregister', exact: true}).click()
-  await until('web2 has none', async () => (await instances()).join() === 'web1')
+  await until('the instance on web2 is removed', async () => (await instances()).join() === 'web1')
 })
 
-test('what is typed into a form can be copied as commands', async () => {
+test('form input can be copied as commands', async () => {
   await open('kv/config/?new=1')
-  await page.getByLabel(/^Name/).fill('colour')
+  await page.getByLabel(/^Name/).fill('color')
   await page.getByLabel('Value', {exact: true}).fill('dark red')
   await page.locator('form').getByRole('button', {name: 'Copy as'}).click()
-  await page.locator('dialog code', {hasText: "config/colour 'dark red'"}).waitFor()
+  await page.locator('dialog code', {hasText: "config/color 'dark red'"}).waitFor()
   await page.keyboard.press('Escape')
   await open('events')
-  await page.getByLabel('Name of an event').fill('deploy')
+  await page.getByLabel('Event name').fill('deploy')
   await page.getByLabel('Payload').fill('2.4.1')
   await page.locator('form').getByRole('button', {name: 'Copy as'}).click()
   await page.locator('dialog code', {hasText: '-name=deploy 2.4.1'}).waitFor()
   await page.keyboard.press('Escape')
 })
 
-test('keys with any name are found, made, renamed and deleted', async () => {
+test('keys with special characters can be created, found, renamed and deleted', async () => {
   await open('kv/?new=1')
   await page.getByLabel(/^Name/).fill('odd/a b%#?&/@:, ü')
   await page.getByLabel('Value', {exact: true}).fill('1')
   await page.getByRole('button', {name: 'Create'}).click()
-  await shown('Changed at index')
+  await expectText('Modify index')
   await open('kv/odd/')
   await page.getByRole('button', {name: 'Rename…'}).click()
   await page.getByLabel('New name').fill('even/')
   await page.getByRole('button', {name: 'Rename 1 key'}).click()
-  await shown('Renamed 1 key')
+  await expectText('Renamed 1 key')
   assert.deepEqual(await cluster.get('kv/even/?keys'), ['even/a b%#?&/@:, ü'])
   await open('kv/?q=%23%3F') // "#?"
   await page.locator('.row', {hasText: 'even/'}).locator('mark', {hasText: '#?'}).click()
   await page.getByRole('button', {name: 'Delete…'}).click()
   await page.getByRole('button', {name: 'Delete 1 key'}).click()
-  await shown('Deleted 1 key')
+  await expectText('Deleted 1 key')
 })
 
-test('a filter is words, or an expression of the API', async () => {
+test('a filter accepts words or an API filter expression', async () => {
   await open('services')
   const filter = page.getByRole('searchbox', {name: 'Filter by name'})
   await filter.fill('cache')
@@ -176,66 +176,66 @@ test('a filter is words, or an expression of the API', async () => {
   await page.locator('.row', {hasText: 'postgres'}).waitFor()
   await page.locator('.row', {hasText: 'redis'}).waitFor({state: 'detached'})
   await filter.fill('Service.Port == ')
-  await shown('expected a value')
+  await expectText('expected a value')
 })
 
-test('names with markup are text', async () => {
+test('markup in names is escaped', async () => {
   const markup = '<img src=x onerror=alert(1)><b>bold'
   await cluster.put('catalog/register', {Node: 'odd', Address: '10.9.9.9', Service: {Service: markup, ID: '1', Tags: [markup], Port: 1}, Check: {CheckID: 'c', Name: markup, Status: 'warning', Output: markup, ServiceID: '1'}})
   await cluster.put('kv/' + encodeURIComponent(markup), markup)
   for (const address of ['services/' + encodeURIComponent(markup), 'nodes/odd', 'kv/' + encodeURIComponent(markup), 'events']) {
     await open(address)
-    await shown(markup)
+    await expectText(markup)
     assert.equal(await page.locator('img').count(), 0, address)
   }
   await cluster.put('catalog/deregister', {Node: 'odd'})
 })
 
-test('the keyboard alone leads everywhere', async () => {
+test('the page can be navigated by keyboard', async () => {
   await open('services')
-  await shown('checkout')
+  await expectText('checkout')
   await page.keyboard.press('/')
   await page.keyboard.type('post')
   await page.keyboard.press('ArrowDown')
-  await shown('2 instances')
+  await expectText('2 instances')
   assert.match(page.url(), /#\/services\/postgres\?q=post$/)
   await page.keyboard.press('Escape')
   await page.keyboard.press('g')
   await page.keyboard.press('k')
   await page.locator('.row', {hasText: 'config/'}).waitFor()
   await page.keyboard.press('j')
-  await shown('in this folder')
+  await expectText('in this folder')
   await page.keyboard.press(':')
   await page.keyboard.type('features')
   await page.locator('[role=option]', {hasText: 'config/web/features.json'}).waitFor()
   await page.keyboard.press('Enter')
-  await shown('Changed at index')
+  await expectText('Modify index')
   await page.keyboard.press('?')
-  await shown('Filter the list')
+  await expectText('Filter the list')
   await page.keyboard.press('Escape')
 })
 
-/** Pages, and what must be on each. */
+/** Routes, and a text that each page must show. */
 const pages = {
-  'services': 'checkout', 'services/api': '2 instances', 'nodes': 'web1', 'nodes/web1': 'Round trips', 'kv': 'config/', 'kv/config/web/': 'Rename…',
-  'kv/config/web/features.json': 'Changed at index', 'sessions': 'nightly backup', 'cluster': 'The closer two nodes', 'members': 'alive', 'events': 'While this page was open', 'datacenters': '5 nodes',
-  'access': 'Access control is off',
+  'services': 'checkout', 'services/api': '2 instances', 'nodes': 'web1', 'nodes/web1': 'Round-trip times', 'kv': 'config/', 'kv/config/web/': 'Rename…',
+  'kv/config/web/features.json': 'Modify index', 'sessions': 'nightly backup', 'cluster': 'Distance on the map', 'members': 'alive', 'events': 'Since this page was opened', 'datacenters': '5 nodes',
+  'access': 'Access control is disabled',
 }
 
-test('every page shows what it should, in light and dark, and axe finds nothing serious', async () => {
+test('every page renders without serious accessibility violations, alternating light and dark', async () => {
   let dark = false
   for (const [address, text] of Object.entries(pages)) {
     dark = !dark
     await page.emulateMedia({colorScheme: dark ? 'dark' : 'light'})
     await open(address)
-    await shown(text)
+    await expectText(text)
     await page.locator('.loading').first().waitFor({state: 'detached'})
     await assertAccessible(page)
   }
 })
 
-test('every page fits a phone', async () => {
-  const phone = await newTab(browser, complaints, {viewport: {width: 390, height: 800}})
+test('every page fits a phone screen', async () => {
+  const phone = await newTab(browser, browserErrors, {viewport: {width: 390, height: 800}})
   for (const [address, text] of Object.entries(pages)) {
     await visit(phone, cluster.url('s1') + 'ui/', address)
     await phone.getByText(text).filter({visible: true}).first().waitFor()
@@ -245,10 +245,10 @@ test('every page fits a phone', async () => {
 })
 
 test('a hidden tab closes its connection, and catches up when it is shown', async () => {
-  const tab = await newTab(browser, complaints)
+  const tab = await newTab(browser, browserErrors)
   await tab.addInitScript(() => {
-    const real = fetch
-    window.fetch = (url, how) => { if (url.startsWith('live')) window.connection = how.signal; return real(url, how) }
+    const realFetch = fetch
+    window.fetch = (url, options) => { if (url.startsWith('live')) window.connection = options.signal; return realFetch(url, options) }
   })
   const hide = (/** @type {boolean} */ hidden) => tab.evaluate(value => {
     Object.defineProperty(document, 'hidden', {value, configurable: true})
@@ -264,111 +264,112 @@ test('a hidden tab closes its connection, and catches up when it is shown', asyn
   await tab.close()
 })
 
-test('JSON is checked in a new key and in an old one', async () => {
+test('JSON is validated in new and existing keys', async () => {
   await open('kv/?new=1')
   await page.getByLabel(/^Name/).fill('new.json')
   await page.getByLabel('Value', {exact: true}).fill('{"a": }')
-  await page.getByRole('button', {name: 'Create all the same'}).click()
-  await valueOf('new.json').fill('{"a": 1')
-  await shown('This is no JSON')
-  await valueOf('new.json').fill('{"a": 1}')
+  await page.getByRole('button', {name: 'Create anyway'}).click()
+  await valueField('new.json').fill('{"a": 1')
+  await expectText('Invalid JSON')
+  await valueField('new.json').fill('{"a": 1}')
   assert.equal(await save('new.json'), '{"a": 1}')
 })
 
-test('the page works below any path of a proxy that changes Host', async () => {
+test('the page works under a subpath of a proxy that rewrites Host', async () => {
   const {hostname, port} = new URL(cluster.url('s1'))
   const proxy = createServer((req, res) => {
     const path = req.url?.replace(/^\/some\/where/, '')
     const headers = {...req.headers, host: '127.0.0.1:8500'}
-    const upstream = req.pipe(request({hostname, port, path, method: req.method, headers}, answer => { res.writeHead(answer.statusCode ?? 500, answer.headers); answer.pipe(res) }))
+    const upstream = req.pipe(request({hostname, port, path, method: req.method, headers}, response => { res.writeHead(response.statusCode ?? 500, response.headers); response.pipe(res) }))
     upstream.on('error', () => res.destroy())
     res.on('close', () => upstream.destroy())
   })
   await new Promise(resolve => proxy.listen(0, '127.0.0.1', () => resolve(undefined)))
   await page.goto(`http://127.0.0.1:${/** @type {any} */ (proxy.address()).port}/some/where/ui/dc1/kv/release`)
-  await valueOf('release').fill('2.4.2')
+  await valueField('release').fill('2.4.2')
   assert.equal(await save('release'), '2.4.2')
   await page.goto('about:blank')
   proxy.close()
 })
 
-test('the leader is killed while one looks, and then the agent that one looks at', async () => {
+test('the page reports the failure of the leader, and then of its own agent', async () => {
   const leader = await until('there is a leader', cluster.leader)
   const other = leader === 's1' ? 's2' : 's1'
-  const says = (/** @type {string | RegExp} */ text) => page.locator('.banner', {hasText: text}).waitFor()
+  const expectBanner = (/** @type {string | RegExp} */ text) => page.locator('.banner', {hasText: text}).waitFor()
   await open('cluster', other)
-  await says('leads, one may fail')
+  await expectBanner('can tolerate 1 failure')
   await cluster.kill(leader)
-  await says(`but ${leader} is not healthy: no other may fail now`)
-  await page.locator('.logs', {hasText: 'silent for'}).waitFor()
-  await cluster.kill(other) // now there can be no leader, and nobody answers
-  await says('The agent does not answer')
-  assert(await page.locator('.logs', {hasText: leader}).isVisible(), 'what was known stays')
+  await expectBanner(`but ${leader} is unhealthy: cannot tolerate another failure`)
+  await page.locator('.logs', {hasText: 'no contact for'}).waitFor()
+  await cluster.kill(other) // the cluster loses its quorum, and the page loses its agent
+  await expectBanner('The agent is not responding')
+  assert(await page.locator('.logs', {hasText: leader}).isVisible(), 'the last known state must remain visible')
   cluster.start(other)
-  await says('no other may fail now')
+  await expectBanner('cannot tolerate another failure')
   cluster.start(leader)
-  await cluster.healthy()
-  await says('leads, one may fail')
+  await cluster.waitHealthy()
+  await expectBanner('can tolerate 1 failure')
 })
 
-test('a server without a leader says so, and still shows what it knows', async () => {
+test('a server without a leader reports that and still serves stale data', async () => {
   const [one, ...others] = ['s1', 's2', 's3']
   await open('services', one)
-  await shown('checkout')
+  await expectText('checkout')
   await Promise.all(others.map(name => cluster.kill(name)))
-  await shown('There is no leader')
+  await expectText('There is no leader')
   await page.reload()
-  await shown('There is no leader')
-  await shown('checkout')
+  await expectText('There is no leader')
+  await expectText('checkout')
   others.forEach(name => cluster.start(name))
-  await cluster.healthy()
+  await cluster.waitHealthy()
 })
 
-/** What an agent may answer one day, and what the page says then. Each line answers the first
- * question of the page for services, which is the one about servers, and the last one, its list. */
-const refusals = {
-  'a token that the agent does not know': {status: 401, body: '', says: 'does not let you in', does: 'Load the page again'},
-  'a token without any right': {status: 403, body: 'Permission denied', says: 'does not let you in', does: 'Load the page again'},
-  'a token without the right to read services': {lines: [{ask: 'last', status: 403, leader: true, age: 0, index: '', error: 'Permission denied'}], says: 'You may not see this', does: 'Load the page again'},
-  'an agent that no longer takes the questions': {status: 400, body: 'unknown question', says: 'refuses what this page asks', does: 'Load the page again'},
-  'an agent whose answers have another form': {lines: [{ask: 'first', status: 200, leader: true, age: 0, index: '', body: {V2: []}}, {ask: 'last', status: 200, leader: true, age: 0, index: '', body: {V2: []}}], says: 'This page does not understand the agent', does: 'Load the page again'},
+/** Responses that a future agent might send, and the message and button that the page must show.
+ * 'first' is the Services page's first watched path (the servers), and 'last' is its last (the service
+ * list). */
+const errorCases = {
+  'an unknown token': {status: 401, body: '', message: 'Access denied', button: 'Reload'},
+  'a token without permissions': {status: 403, body: 'Permission denied', message: 'Access denied', button: 'Reload'},
+  'a token that cannot read services': {lines: [{ask: 'last', status: 403, leader: true, age: 0, index: '', error: 'Permission denied'}], message: 'You do not have access', button: 'Reload'},
+  'an agent that rejects the watched paths': {status: 400, body: 'unknown path', message: 'The agent rejected', button: 'Reload'},
+  'an agent with a different response format': {lines: [{ask: 'first', status: 200, leader: true, age: 0, index: '', body: {V2: []}}, {ask: 'last', status: 200, leader: true, age: 0, index: '', body: {V2: []}}], message: 'Unexpected response from the agent', button: 'Reload'},
 }
 
-for (const [what, {status = 200, body, lines = [], says, does}] of Object.entries(refusals)) {
-  test(`the page says what to do about ${what}`, async () => {
-    const other = await browser.newPage() // its complaints are expected
-    other.setDefaultTimeout(patience)
+for (const [name, {status = 200, body, lines = [], message, button}] of Object.entries(errorCases)) {
+  test(`the page shows advice for ${name}`, async () => {
+    const other = await browser.newPage() // console errors are expected in this tab
+    other.setDefaultTimeout(timeout)
     await other.route('**/ui/live?*', route => {
       const last = new URL(route.request().url()).searchParams.getAll('ask').length - 1
-      const answers = [{version: '1'}, ...lines.map(line => ({...line, ask: line.ask === 'last' ? last : 0}))]
-      return route.fulfill({status, body: body ?? answers.map(line => JSON.stringify(line) + '\n').join('')})
+      const responses = [{version: '1'}, ...lines.map(line => ({...line, ask: line.ask === 'last' ? last : 0}))]
+      return route.fulfill({status, body: body ?? responses.map(line => JSON.stringify(line) + '\n').join('')})
     })
     await other.goto(cluster.url('s1') + 'ui/#/services')
-    await other.getByText(says).first().waitFor()
-    await other.getByRole('button', {name: does}).first().waitFor()
+    await other.getByText(message).first().waitFor()
+    await other.getByRole('button', {name: button}).first().waitFor()
     await other.close()
   })
 }
 
-test('the page says that the agent has a newer one', async () => {
+test('the page offers to reload after an agent upgrade', async () => {
   const other = await browser.newPage()
-  other.setDefaultTimeout(patience)
+  other.setDefaultTimeout(timeout)
   await other.route('**/ui/live?*', route => route.fulfill({body: '{"version":"old"}\n'}), {times: 1})
   await other.goto(cluster.url('s1') + 'ui/#/services')
-  await other.getByRole('button', {name: 'The agent has a newer page'}).waitFor()
+  await other.getByRole('button', {name: 'Reload to get the new version'}).waitFor()
   await other.close()
 })
 
-test('a page of which a part is missing says so', async () => {
+test('the page shows an error if a module fails to load', async () => {
   const other = await browser.newPage()
-  other.setDefaultTimeout(patience)
-  await other.route('**/ui/words.js', route => route.fulfill({status: 404}))
+  other.setDefaultTimeout(timeout)
+  await other.route('**/ui/format.js', route => route.fulfill({status: 404}))
   await other.goto(cluster.url('s1') + 'ui/')
   await other.getByText('The page could not be loaded').waitFor()
   await other.close()
 })
 
-test('5,000 services are as fast as five', async () => {
+test('5,000 services are listed and filtered', async () => {
   const services = Array.from({length: 5000}, (_, i) => ({Service: {Verb: 'set', Node: 'many', Service: {ID: `s${i}`, Service: `service-${i}`, Port: 1000 + i, Tags: ['v' + (i % 7)]}}}))
   await cluster.put('catalog/register', {Node: 'many', Address: '10.9.9.8'})
   for (let i = 0; i < services.length; i += 128) await cluster.put('txn', services.slice(i, i + 128))
@@ -376,42 +377,42 @@ test('5,000 services are as fast as five', async () => {
   await open('services')
   await page.locator('.row', {hasText: 'service-1'}).first().waitFor()
   const painted = await until('the browser has painted', () => page.evaluate(() => performance.getEntriesByName('first-contentful-paint')[0]?.startTime))
-  assert(await page.locator('.row').count() < 80, 'only what is in sight is in the document')
+  assert(await page.locator('.row').count() < 80, 'only visible rows may be in the DOM')
   await page.keyboard.press('/')
-  const begun = Date.now()
+  const start = Date.now()
   await page.keyboard.type('4999')
   await page.locator('.row', {hasText: 'service-4999'}).waitFor()
-  console.log(`first paint after ${Math.round(painted)} ms, a filter over 5,000 services in ${Date.now() - begun} ms`)
+  console.log(`first paint after ${Math.round(painted)} ms, a filter over 5,000 services in ${Date.now() - start} ms`)
   await cluster.put('catalog/deregister', {Node: 'many'})
 })
 
-test('the picture', {skip: !process.env.PICTURE}, async () => {
+test('update the screenshot', {skip: !process.env.PICTURE}, async () => {
   await cluster.put('agent/check/update/http-api', {Status: 'critical', Output: 'Get "http://10.0.3.7:8080/health": connection refused'}, 'web2')
-  await cluster.put('agent/check/update/http-redis', {Status: 'warning', Output: 'slow answers: p99 is 1.8 s'}, 'web1')
+  await cluster.put('agent/check/update/http-redis', {Status: 'warning', Output: 'slow responses: p99 is 1.8 s'}, 'web1')
   await page.emulateMedia({colorScheme: 'light'})
   await page.setViewportSize({width: 1200, height: 600})
   await page.goto('about:blank')
   await open('services/api')
   await page.locator('.instance.critical').waitFor()
-  await page.locator('.banner', {hasText: 'one may fail'}).waitFor()
+  await page.locator('.banner', {hasText: 'can tolerate 1 failure'}).waitFor()
   await page.screenshot({path: process.env.PICTURE})
   assert(statSync(String(process.env.PICTURE)).size < 200_000)
 })
 
-test('every datacenter is shown, and what cannot be reached', async () => {
+test('all datacenters are listed, and unreachable ones are marked', async () => {
   cluster.start('far')
   await open('datacenters')
-  await page.locator('.card', {hasText: 'dc2'}).getByText('far, leads alone').waitFor()
+  await page.locator('.card', {hasText: 'dc2'}).getByText('far, is the leader').waitFor()
   await cluster.put('kv/there?dc=dc2', 'one')
   await page.getByLabel('Datacenter', {exact: true}).selectOption('dc2')
   await page.waitForURL(/\?dc=dc2#/)
   await open('kv/there')
-  await valueOf('there').fill('two')
+  await valueField('there').fill('two')
   assert.equal(await save('there', 'dc2'), 'two')
   await cluster.kill('far')
-  await shown('dc2 cannot be reached from here')
+  await expectText('dc2 is unreachable from this agent')
   await page.getByRole('link', {name: 'All datacenters'}).click()
-  await page.locator('.card', {hasText: 'dc2'}).getByText('It cannot be reached from here').waitFor()
+  await page.locator('.card', {hasText: 'dc2'}).getByText('Unreachable from this agent').waitFor()
   await page.locator('.card', {hasText: 'dc1'}).getByText('3 servers').waitFor()
 })
 
@@ -421,14 +422,14 @@ test('1,000 nodes and 100,000 keys are listed and searched', async () => {
   await page.goto('about:blank')
   for (const [address, operations, first, last] of [['nodes', nodes, 'node-0', 'node-999'], ['kv/many/', keys, 'key-0', 'key-99999']]) {
     for (let i = 0; i < operations.length; i += 128) await cluster.put('txn', operations.slice(i, i + 128))
-    const begun = Date.now()
+    const start = Date.now()
     await open(address)
     await page.locator('.row', {hasText: first}).waitFor()
     const listed = Date.now()
     await page.getByRole('searchbox').fill(last)
     await page.locator('.row', {hasText: last}).waitFor()
-    console.log(`${address}: ${operations.length} listed in ${listed - begun} ms, searched in ${Date.now() - listed} ms`)
+    console.log(`${address}: ${operations.length} listed in ${listed - start} ms, searched in ${Date.now() - listed} ms`)
   }
 })
 
-test('the browser had nothing to complain about', () => assert.deepEqual(complaints, []))
+test('the browser reported no errors', () => assert.deepEqual(browserErrors, []))

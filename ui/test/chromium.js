@@ -1,28 +1,28 @@
-// What the tests in a browser share.
+// Helpers shared by the browser tests.
 
 import assert from 'node:assert/strict'
 import {readFileSync} from 'node:fs'
 import {createRequire} from 'node:module'
 import {chromium} from 'playwright-core'
-import {patience} from './cluster.js'
+import {timeout} from './cluster.js'
 
 export const launch = () => chromium.launch({executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium'})
 
-/** Opens a tab, and collects its errors. A request that fails is none: a page has to cope with
- * that, and a busy machine can cause it.
- * @param {import('playwright-core').Browser} browser @param {string[]} complaints @param {import('playwright-core').BrowserContextOptions} [options] */
-export async function newTab(browser, complaints, options) {
+/** Opens a tab and collects its errors. Failed requests are ignored, because a busy machine can cause
+ * them and the page must tolerate them.
+ * @param {import('playwright-core').Browser} browser @param {string[]} browserErrors @param {import('playwright-core').BrowserContextOptions} [options] */
+export async function newTab(browser, browserErrors, options) {
   const page = await browser.newPage({viewport: {width: 1280, height: 800}, reducedMotion: 'reduce', ...options})
-  page.setDefaultTimeout(patience)
-  page.on('pageerror', error => complaints.push(String(error)))
-  page.on('console', message => { if (message.type() === 'error' && !/ERR_|Failed to load resource/.test(message.text())) complaints.push(message.text()) })
+  page.setDefaultTimeout(timeout)
+  page.on('pageerror', error => browserErrors.push(String(error)))
+  page.on('console', message => { if (message.type() === 'error' && !/ERR_|Failed to load resource/.test(message.text())) browserErrors.push(message.text()) })
   return page
 }
 
-/** Leads the agent's page to an address, and waits until it has drawn what it knows of it.
- * @param {import('playwright-core').Page} page @param {string} start @param {string} address */
-export async function visit(page, start, address) {
-  if (!page.url().startsWith(start)) return void await page.goto(`${start}#/${address}`)
+/** Navigates to a route and waits until the page has drawn it with the data that it already has.
+ * @param {import('playwright-core').Page} page @param {string} baseURL @param {string} address */
+export async function visit(page, baseURL, address) {
+  if (!page.url().startsWith(baseURL)) return void await page.goto(`${baseURL}#/${address}`)
   await page.evaluate(hash => new Promise(drawn => {
     if (new URL(hash, location.href).href === location.href) return drawn(undefined)
     addEventListener('hashchange', () => requestAnimationFrame(drawn), {once: true})
@@ -32,8 +32,8 @@ export async function visit(page, start, address) {
 
 const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 
-/** Fails if axe finds something serious. The page draws nothing meanwhile, because axe misjudges
- * elements that change while it looks at them.
+/** Fails if axe finds a serious violation. Redraws are suspended during the scan, because axe reports
+ * false positives for elements that change.
  * @param {import('playwright-core').Page} page */
 export async function assertAccessible(page) {
   if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe)

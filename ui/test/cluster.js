@@ -1,5 +1,5 @@
-// A cluster for the tests: three servers and two clients on a network of the loopback device, and a
-// server of another datacenter for the test that wants it.
+// A test cluster on loopback addresses: three servers, two clients and, on request, a server in a
+// second datacenter.
 
 import {spawn} from 'node:child_process'
 import {mkdtemp, rm} from 'node:fs/promises'
@@ -7,35 +7,35 @@ import {tmpdir} from 'node:os'
 import {join} from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 
-/** How long anything may take, in milliseconds: only a test that fails waits so long, however busy
- * the machine is. */
-export const patience = 120_000
+/** The timeout for every wait, in milliseconds. It is long enough that only a failing test reaches it,
+ * even on a busy machine. */
+export const timeout = 120_000
 
-/** Waits until a question has a true answer.
- * @template T @param {string} what @param {() => T | Promise<T>} ask @returns {Promise<T>} */
-export async function until(what, ask) {
-  for (const end = Date.now() + patience; Date.now() < end; await sleep(50)) {
-    const answer = await Promise.resolve().then(ask).catch(() => undefined)
-    if (answer) return answer
+/** Polls condition until it returns a truthy value, and returns that value.
+ * @template T @param {string} description @param {() => T | Promise<T>} condition @returns {Promise<T>} */
+export async function until(description, condition) {
+  for (const deadline = Date.now() + timeout; Date.now() < deadline; await sleep(50)) {
+    const result = await Promise.resolve().then(condition).catch(() => undefined)
+    if (result) return result
   }
-  throw new Error('waited in vain until ' + what)
+  throw new Error('timed out waiting until ' + description)
 }
 
 export class Cluster {
-  /** The tests written in Go use networks below 127.216. */
+  /** The Go tests use networks below 127.216. */
   net = `127.${220 + (process.pid % 30)}.${(process.pid >> 5) % 250}.`
   names = ['s1', 's2', 's3', 'web1', 'web2']
   /** @type {Map<string, import('node:child_process').ChildProcess>} */
   agents = new Map()
   dir = ''
 
-  /** @param {string} [token] with a management token, access control is on and denies by default */
+  /** @param {string} [token] a management token; if set, ACLs are enabled with a default-deny policy */
   constructor(token = '') { this.token = token }
 
   /** @param {string} name */
   ip = name => this.net + (name === 'far' ? 9 : this.names.indexOf(name) + 1)
 
-  /** The address of an agent's API. @param {string} name */
+  /** Returns the base URL of an agent's API. @param {string} name */
   url = name => `http://${this.ip(name)}:8500/`
 
   /** @param {string} name "far" is the server of dc2 */
@@ -44,33 +44,34 @@ export class Cluster {
     const server = name === 'far' ? ['-server', '-bootstrap-expect=1', '-datacenter=dc2', `-retry-join-wan=${this.net}1`]
       : [...(name.startsWith('s') ? ['-server', '-bootstrap-expect=3'] : []), `-retry-join=${this.net}1`, `-retry-join=${this.net}2`, '-retry-interval=1s']
     const page = process.env.UI_DIR ? ['-ui-dir=' + process.env.UI_DIR] : ['-ui']
-    // A busy machine must not cost a leader its place or a node its life, and where there is no leader, one hears of it soon.
-    const patient = '-hcl=performance { raft_multiplier = 10\n rpc_hold_timeout = "3s" }\n gossip_lan { suspicion_mult = 100 }'
+    // Long timeouts keep a busy machine from causing elections or node failures. The short hold
+    // timeout makes requests fail quickly without a leader.
+    const timeouts = '-hcl=performance { raft_multiplier = 10\n rpc_hold_timeout = "3s" }\n gossip_lan { suspicion_mult = 100 }'
     const tokens = {agent: this.token, ...(name.startsWith('s') && {initial_management: this.token})}
-    const acl = this.token ? [`-hcl=acl { enabled = true\n default_policy = "deny"\n tokens { ${Object.entries(tokens).map(([use, secret]) => `${use} = "${secret}"`).join('\n')} } }`] : []
-    const args = ['agent', patient, ...acl, ...server, ...page, '-node=' + name, '-bind=' + ip, '-client=' + ip, '-data-dir=' + join(this.dir, name), '-log-level=error']
+    const acl = this.token ? [`-hcl=acl { enabled = true\n default_policy = "deny"\n tokens { ${Object.entries(tokens).map(([kind, secret]) => `${kind} = "${secret}"`).join('\n')} } }`] : []
+    const args = ['agent', timeouts, ...acl, ...server, ...page, '-node=' + name, '-bind=' + ip, '-client=' + ip, '-data-dir=' + join(this.dir, name), '-log-level=error']
     this.agents.set(name, spawn(process.env.PRAETOR ?? 'praetor', args, {stdio: ['ignore', 'ignore', 'inherit']}))
   }
 
-  /** Ends an agent without a word, as a power failure does. @param {string} name */
+  /** Kills an agent with SIGKILL and waits for it to exit. @param {string} name */
   async kill(name) {
     const agent = this.agents.get(name)
     if (!agent || agent.exitCode !== null || agent.signalCode) return
     this.agents.delete(name)
-    const gone = new Promise(resolve => agent.once('exit', resolve))
+    const exited = new Promise(resolve => agent.once('exit', resolve))
     agent.kill('SIGKILL')
-    await gone
+    await exited
   }
 
   async up() {
     this.dir = await mkdtemp(join(tmpdir(), 'praetor-ui-'))
     this.names.forEach(name => this.start(name))
     await until('all nodes are registered', async () => (await this.get('catalog/nodes')).length === this.names.length)
-    await this.healthy()
+    await this.waitHealthy()
   }
 
-  /** Waits until every agent answers, and knows three healthy voters. */
-  async healthy() {
+  /** Waits until every agent responds and reports three healthy voters. */
+  async waitHealthy() {
     for (const name of this.names) await until(`${name} sees healthy servers`, async () => (await this.get('operator/autopilot/state', name)).FailureTolerance === 1)
   }
 
@@ -79,32 +80,32 @@ export class Cluster {
     await rm(this.dir, {recursive: true, force: true})
   }
 
-  /** Asks an agent, and again while the servers have no leader.
-   * @param {string} path @param {string} agent @param {RequestInit} [how] @returns {Promise<Response>} */
-  ask = (path, agent, how) => until(`${agent} answers ${path}`, async () => {
-    const answer = await fetch(this.url(agent) + 'v1/' + path, {headers: {'X-Consul-Token': this.token}, ...how})
-    return answer.status < 500 ? answer : undefined
+  /** Sends a request to an agent, retrying while there is no leader.
+   * @param {string} path @param {string} agent @param {RequestInit} [options] @returns {Promise<Response>} */
+  request = (path, agent, options) => until(`${agent} responds to ${path}`, async () => {
+    const response = await fetch(this.url(agent) + 'v1/' + path, {headers: {'X-Consul-Token': this.token}, ...options})
+    return response.status < 500 ? response : undefined
   })
 
   /** @param {string} path @param {string} [agent] @returns {Promise<any>} */
-  get = async (path, agent = 's1') => (await this.ask(path, agent)).json()
+  get = async (path, agent = 's1') => (await this.request(path, agent)).json()
 
-  /** The value of a key. @param {string} key @param {string} [dc] @returns {Promise<string>} */
-  value = async (key, dc = 'dc1') => (await this.ask(`kv/${key}?raw&dc=${dc}`, 's1')).text()
+  /** Returns the value of a key. @param {string} key @param {string} [dc] @returns {Promise<string>} */
+  value = async (key, dc = 'dc1') => (await this.request(`kv/${key}?raw&dc=${dc}`, 's1')).text()
 
-  /** @param {string} path @param {unknown} [body] as JSON, or a text or bytes as they are @param {string} [agent] @returns {Promise<any>} */
+  /** @param {string} path @param {unknown} [body] encoded as JSON unless it is a string or bytes @param {string} [agent] @returns {Promise<any>} */
   async put(path, body = '', agent = 's1') {
     const plain = typeof body === 'string' || body instanceof Uint8Array
-    const answer = await this.ask(path, agent, {method: 'PUT', body: plain ? /** @type {any} */ (body) : JSON.stringify(body)})
-    const text = await answer.text()
-    if (!answer.ok) throw new Error(`PUT ${path}: ${answer.status} ${text}`)
+    const response = await this.request(path, agent, {method: 'PUT', body: plain ? /** @type {any} */ (body) : JSON.stringify(body)})
+    const text = await response.text()
+    if (!response.ok) throw new Error(`PUT ${path}: ${response.status} ${text}`)
     return text && JSON.parse(text)
   }
 
   leader = async () => (await this.get('operator/raft/configuration?stale')).Servers.find((/** @type {any} */ s) => s.Leader)?.Node
 
-  /** Registers the services of a small shop, and writes its configuration. */
-  async fill() {
+  /** Registers the services and configuration keys of a small example shop. */
+  async populate() {
     const services = [['api', 8080, ['v2', 'public']], ['web', 80, ['nginx', 'public']], ['postgres', 5432, ['sql']], ['redis', 6379, ['cache']], ['checkout', 9000, ['v7']], ['search', 9200, ['v8']]]
     for (const agent of ['web1', 'web2']) {
       for (const [Name, Port, Tags] of services) {

@@ -1,5 +1,5 @@
-// Measures whether the page grows while it is open: it lives through thousands of changes, and its
-// heap is measured after garbage collection. It needs PRAETOR, a built program.
+// Checks the page for memory leaks by applying thousands of changes and measuring the heap after
+// garbage collection. $PRAETOR must be the path of a praetor binary.
 //
 //   node ui/test/memory.js [changes]
 
@@ -9,7 +9,7 @@ import {Cluster} from './cluster.js'
 const changes = Number(process.argv[2] ?? 5000)
 const cluster = new Cluster()
 await cluster.up()
-await cluster.fill()
+await cluster.populate()
 const browser = await chromium.launch({executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium'})
 const page = await browser.newPage({reducedMotion: 'reduce'})
 const tools = await page.context().newCDPSession(page)

@@ -1,6 +1,6 @@
-// The site that "sim web -o" writes, in a real browser, below a path of a plain file server.
-// $SITE is its folder, and $SIM the simulator for this machine. Times are printed, never judged.
-// $LOADS says how often each link is timed.
+// Browser tests of the site that "sim web -o" generates, served under a subpath by a static file
+// server. $SITE is the site's directory, $SIM is the native simulator binary, and $LOADS is the
+// number of times to load each link. Timings are printed but never asserted.
 
 import assert from 'node:assert/strict'
 import {spawnSync} from 'node:child_process'
@@ -14,28 +14,28 @@ import {assertAccessible, launch, newTab} from './chromium.js'
 
 const {SITE, SIM} = process.env
 const types = {'.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml'}
-const complaints = []
-const host = createServer(async (request, response) => {
+const browserErrors = []
+const fileServer = createServer(async (request, response) => {
   const name = new URL(request.url, 'http://localhost').pathname.replace('/some/where/', '') || 'index.html'
   const content = await readFile(join(SITE, name)).catch(() => undefined)
-  if (!content && name !== '/favicon.ico') complaints.push(name + ' is missing')
+  if (!content && name !== '/favicon.ico') browserErrors.push(name + ' is missing')
   response.writeHead(content ? 200 : 404, {'Content-Type': types[extname(name)] ?? 'application/octet-stream'}).end(content)
 })
 let browser, page, site
 
 before(async () => {
-  await once(host.listen(0, '127.0.0.1'), 'listening')
-  site = `http://127.0.0.1:${host.address().port}/some/where/`
+  await once(fileServer.listen(0, '127.0.0.1'), 'listening')
+  site = `http://127.0.0.1:${fileServer.address().port}/some/where/`
   browser = await launch()
-  page = await newTab(browser, complaints)
+  page = await newTab(browser, browserErrors)
 })
 
 after(async () => {
   await browser?.close()
-  host.close()
+  fileServer.close()
 })
 
-/** Goes to an address, and waits until the site has dropped what it showed before. */
+/** Navigates to a URL fragment and waits until the site has removed the previous view. */
 const open = parts => page.evaluate(hash => new Promise(done => {
   history.replaceState(null, '', '#')
   addEventListener('hashchange', () => done(), {once: true})
@@ -44,20 +44,20 @@ const open = parts => page.evaluate(hash => new Promise(done => {
 
 const press = name => page.getByRole('button', {name, exact: true}).first().click()
 const verdict = text => page.locator('.verdict', {hasText: text}).waitFor()
-const editor = () => page.getByLabel('Text of the scenario')
+const editor = () => page.getByLabel('Scenario text')
 const nativeHash = (...args) => spawnSync(SIM, ['run', ...args], {encoding: 'utf8'}).stdout.match(/trace hash \w+/)[0]
 
-/** A point on the life line of the first host. */
-async function lifeLine(tab) {
+/** Returns a point on the first host's lifeline. */
+async function lifeline(tab) {
   const {x, y, width, height} = await tab.locator('.host').first().boundingBox()
   return [x + width + 350, y + height / 2]
 }
 
 const oneWrite = 'servers 3\nexpect leader\nput a 1\n'
 
-test('the browser plays the same run as the terminal', async () => {
+test('the browser and the native simulator produce the same run', async () => {
   await page.goto(site)
-  const prepared = await page.locator('.verdict small').textContent() // of the run that comes with the site
+  const prepared = await page.locator('.verdict small').textContent() // from the precomputed run
   await press('Run')
   await verdict(prepared)
   await page.locator('[name=name]').selectOption('first-light')
@@ -67,7 +67,7 @@ test('the browser plays the same run as the terminal', async () => {
   await verdict(nativeHash('first-light', '-seed', '2'))
 })
 
-/** Notes when the page has painted its first picture, and its verdict. It runs in the page. */
+/** Runs in the page, and records when the first diagram and the verdict are painted. */
 function stopwatch() {
   const painted = selector => new Promise(done => new MutationObserver((_, observer) => {
     if (!document.querySelector(selector)) return
@@ -82,10 +82,10 @@ test('a link opens with an empty cache', async () => {
   for (const link of ['', '#text=servers+3%0Aat+2s+crash+leader%0Await+3s', '#name=minority&seed=3', '#name=random&seed=7']) {
     const times = []
     while (times.length < Number(process.env.LOADS ?? 1)) {
-      const tab = await newTab(browser, complaints)
+      const tab = await newTab(browser, browserErrors)
       await tab.addInitScript(stopwatch)
       await tab.goto(site + link)
-      await tab.getByText('Every rule holds').waitFor()
+      await tab.getByText('All invariants hold').waitFor()
       times.push(await tab.evaluate(() => window.times))
       await tab.close()
     }
@@ -93,9 +93,9 @@ test('a link opens with an empty cache', async () => {
   }
 })
 
-test('a long run shows its beginning, and can be stopped', async () => {
-  const tab = await newTab(browser, complaints)
-  await tab.addInitScript(() => { // the first worker answers nothing but previews
+test('a long run shows a preview and can be stopped', async () => {
+  const tab = await newTab(browser, browserErrors)
+  await tab.addInitScript(() => { // the first worker handles only previews
     const post = Worker.prototype.postMessage
     let first
     Worker.prototype.postMessage = function (request, ports) { if (request.preview || this !== first) post.call(this, request, ports); first ??= this }
@@ -104,15 +104,15 @@ test('a long run shows its beginning, and can be stopped', async () => {
   await tab.getByText('Running the rest').waitFor()
   await tab.getByRole('button', {name: 'Rewind'}).click()
   await tab.getByRole('button', {name: 'Stop'}).click()
-  await tab.getByText('only the beginning').waitFor()
+  await tab.getByText('only the start').waitFor()
   await tab.getByRole('button', {name: 'Run', exact: true}).click()
   await tab.getByText(nativeHash('minority')).waitFor()
   await tab.close()
 })
 
-test('a host may declare the compression of the program', async () => {
-  const tab = await newTab(browser, complaints)
-  const body = gunzipSync(await readFile(join(SITE, 'sim.wasm.gz'))) // what the browser then gives to the page
+test('the simulator loads if the server sets Content-Encoding', async () => {
+  const tab = await newTab(browser, browserErrors)
+  const body = gunzipSync(await readFile(join(SITE, 'sim.wasm.gz'))) // the browser passes decompressed data to the page
   let served
   await tab.context().route('**/sim.wasm.gz', route => served = route.fulfill({body}))
   await tab.goto(site + '#name=doubt')
@@ -121,7 +121,7 @@ test('a host may declare the compression of the program', async () => {
   await tab.close()
 })
 
-test('it plays', async () => {
+test('playback advances through the run', async () => {
   await press('Rewind')
   await press('Play')
   await page.locator('.host', {hasText: 'leader'}).first().waitFor()
@@ -130,12 +130,12 @@ test('it plays', async () => {
     for (let i = 1; i < 120; i++) await new Promise(requestAnimationFrame)
     return 120_000 / (await new Promise(requestAnimationFrame) - start)
   })
-  console.log(`${Math.round(rate)} frames a second`)
+  console.log(`${Math.round(rate)} frames per second`)
 })
 
-test('rewinding hides the future, steps bring it back, and zoom enlarges it', async () => {
+test('the player rewinds, steps and zooms', async () => {
   await open({text: oneWrite})
-  await verdict('Every rule holds')
+  await verdict('All invariants hold')
   await press('Rewind')
   assert.equal(await page.locator('.ev:not(.later)').count(), 0)
   assert.equal((await page.locator('.curtain').boundingBox()).x, (await page.locator('.layers').boundingBox()).x)
@@ -146,17 +146,17 @@ test('rewinding hides the future, steps bring it back, and zoom enlarges it', as
   assert.match(await page.locator('.what').textContent(), /leads term 1/)
   assert.match(await page.locator('.hosts').textContent(), /leader, term 1/)
   assert(!await page.locator('.ev.bar').isVisible(), 'the write comes later')
-  await press('One event back')
+  await press('Previous event')
   assert(!await page.locator('.ev.lead').isVisible())
   const {width} = await page.locator('.layers').boundingBox()
   await press('Zoom in')
   assert((await page.locator('.layers').boundingBox()).width > width)
 })
 
-test('a click on a life line writes a fault, the address keeps it, and Back undoes it', async () => {
+test('a click on a lifeline adds a fault, the URL stores it, and Back undoes it', async () => {
   await open({text: 'servers 3\nwait 5s\n'})
-  await verdict('Every rule holds')
-  await page.mouse.click(...await lifeLine(page))
+  await verdict('All invariants hold')
+  await page.mouse.click(...await lifeline(page))
   await press('Crash crash n1')
   await page.locator('.host.off', {hasText: 'n1'}).waitFor()
   const text = await editor().inputValue()
@@ -170,37 +170,37 @@ test('a click on a life line writes a fault, the address keeps it, and Back undo
   assert.doesNotMatch(await editor().inputValue(), /crash/)
 })
 
-test('a link leads to a moment', async () => {
+test('a link opens at the given time', async () => {
   await open({text: oneWrite, at: '0.25'})
   await page.locator('.clock', {hasText: '0.250000 s'}).waitFor()
   await page.getByText('Link to this moment').focus()
   assert.match(await page.getByText('Link to this moment').getAttribute('href'), /at=0\.250000/)
 })
 
-test('mistakes are named, and markup stays text', async () => {
+test('scenario errors are reported, and markup is escaped', async () => {
   await editor().fill('servers 3\ncrahs n1')
   await press('Run')
   await verdict(/line 2.*crahs/)
   await editor().fill('servers 3\nagent <img>\nexpect leader\nput <img> <img>\nexpect down n1 within 1s\n')
   await press('Run')
-  await press('Play on anyway')
-  await verdict('Every rule holds')
+  await press('Continue anyway')
+  await verdict('All invariants hold')
   assert.equal(await page.locator('main img').count(), 0)
   await open({bug: 'none-such'})
-  await verdict('cannot be switched on')
+  await verdict('is not available in the browser')
 })
 
-test('a planted bug breaks a rule, and only while it is switched on', async () => {
+test('a planted bug violates an invariant only while it is enabled', async () => {
   await page.emulateMedia({colorScheme: 'dark'})
   await open({text: oneWrite})
-  await verdict('Every rule holds')
+  await verdict('All invariants hold')
   await page.getByLabel('Planted bug').selectOption('acks-before-durable')
   await press('Find a run that catches it')
-  await verdict('A rule is broken')
+  await verdict('Invariant violated')
   await page.locator('.breach li').first().waitFor()
   await assertAccessible(page)
   await page.getByLabel('Planted bug').selectOption('')
-  await verdict('Every rule holds')
+  await verdict('All invariants hold')
 })
 
 test('a chapter asks for predictions, and its run waits for each', async () => {
@@ -213,19 +213,19 @@ test('a chapter asks for predictions, and its run waits for each', async () => {
   await press('Compare')
   await page.locator('.prediction').getByText('One of the others').waitFor()
   await press('Predict, then run')
-  await press('To the end')
+  await press('Skip to end')
   await page.getByText('Who wins the next election?').waitFor()
-  assert(!await page.locator('.verdict').isVisible() && !await page.locator('.ev.lead').last().isVisible(), 'nothing gives the answer away')
+  assert(!await page.locator('.verdict').isVisible() && !await page.locator('.ev.lead').last().isVisible(), 'the answer must not be visible yet')
   await press((await page.locator('.ev.lead title').last().textContent()).match(/n\d/)[0])
-  await press('To the end')
-  await page.locator('.quiz', {hasText: 'Right.'}).waitFor()
+  await press('Skip to end')
+  await page.locator('.quiz', {hasText: 'Correct.'}).waitFor()
   await press('No')
-  await press('To the end')
+  await press('Skip to end')
   await page.locator('.quiz', {hasText: 'Not in this run.'}).waitFor()
-  await verdict('Every rule holds')
+  await verdict('All invariants hold')
 })
 
-test('the chapters offer the runs that they show', async () => {
+test('every run in a chapter has a launcher', async () => {
   let runs = 0
   for (const name of (await readdir(join(SITE, 'docs'))).filter(name => /^\d\d-/.test(name))) {
     await open({page: 'docs/' + name})
@@ -240,22 +240,22 @@ test('the chapters offer the runs that they show', async () => {
   console.log(`${runs} runs in the chapters`)
 })
 
-test('the picture', {skip: !process.env.PICTURE}, async () => {
+test('update the screenshot', {skip: !process.env.PICTURE}, async () => {
   await page.emulateMedia({colorScheme: 'light'})
   await page.setViewportSize({width: 1400, height: 780})
   await open({seed: '1'})
-  await verdict('Every rule holds')
-  const [x, y] = await lifeLine(page)
+  await verdict('All invariants hold')
+  const [x, y] = await lifeline(page)
   await page.mouse.click(x + 245, y + 112)
   await page.screenshot({path: join(process.env.PICTURE, '../simulator.png')})
 })
 
-test('a finger does it on a tablet', async () => {
-  const tablet = await newTab(browser, complaints, {viewport: {width: 820, height: 1180}, hasTouch: true, isMobile: true})
+test('faults can be added by touch on a tablet', async () => {
+  const tablet = await newTab(browser, browserErrors, {viewport: {width: 820, height: 1180}, hasTouch: true, isMobile: true})
   await tablet.goto(site + '#name=doubt')
-  await tablet.getByText('Every rule holds').waitFor()
+  await tablet.getByText('All invariants hold').waitFor()
   assert.equal(await tablet.evaluate(() => document.documentElement.scrollWidth), 820)
-  await tablet.touchscreen.tap(...await lifeLine(tablet))
+  await tablet.touchscreen.tap(...await lifeline(tablet))
   await tablet.getByRole('button', {name: 'Isolate'}).tap()
   await tablet.waitForFunction(() => location.hash.includes('isolate+a1'))
   await tablet.close()
@@ -264,10 +264,10 @@ test('a finger does it on a tablet', async () => {
 test('the page of "sim run -html" has the same player', async () => {
   nativeHash('doubt', '-html', join(SITE, 'run.html'))
   await page.goto(site + 'run.html')
-  await press('To the end')
+  await press('Skip to end')
   await page.locator('.ev.say', {hasText: 'refutes'}).first().waitFor()
   await page.keyboard.press('Home')
   await page.getByText('Nothing has happened yet').waitFor()
 })
 
-test('the browser had nothing to complain about', () => assert.deepEqual(complaints, []))
+test('the browser reported no errors', () => assert.deepEqual(browserErrors, []))

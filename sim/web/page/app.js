@@ -1,16 +1,16 @@
-// Shows what the address names: a page of the book, or an experiment.
+// Shows the view that the URL selects: a page of the book or an experiment.
 
 import {Experiment} from './experiment.js'
-import {fromAddress, toAddress} from './setup.js'
+import {fromHash, toHash} from './setup.js'
 
 const main = /** @type {HTMLElement} */ (document.querySelector('main'))
 
 function showExperiment() {
-  const experiment = new Experiment(fromAddress(location.hash))
-  // Each run is an entry of the history, so the browser's Back button undoes a fault.
-  experiment.onrun = address => {
-    const {name, seed} = fromAddress(address)
-    history[address === toAddress(fromAddress(location.hash)) ? 'replaceState' : 'pushState'](null, '', address)
+  const experiment = new Experiment(fromHash(location.hash))
+  // Each run adds a history entry, so the browser's Back button undoes a fault.
+  experiment.onrun = hash => {
+    const {name, seed} = fromHash(hash)
+    history[hash === toHash(fromHash(location.hash)) ? 'replaceState' : 'pushState'](null, '', hash)
     document.title = `${name}, seed ${seed} · Praetor`
   }
   delete main.dataset.page
@@ -27,7 +27,7 @@ async function showPage(path, section) {
     if (main.dataset.page !== path) return
     main.replaceChildren(page)
     document.title = `${page.querySelector('h1')?.textContent ?? path} · Praetor`
-    if (section) await Promise.allSettled([...page.querySelectorAll('img')].map(picture => picture.decode())) // they move the section
+    if (section) await Promise.allSettled([...page.querySelectorAll('img')].map(image => image.decode())) // loading images shifts the section
   }
   (document.getElementById(section) ?? document.body).scrollIntoView()
 }

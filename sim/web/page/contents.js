@@ -1,4 +1,4 @@
-// What the site has. `sim web` writes the list.
+// The site's manifest, which `sim web` generates.
 
 /** @import {Reply} from './simulator.js' */
 /** @typedef {Record<'Name' | 'What' | 'Rule' | 'Section' | 'Scope' | 'Story', string> & {Edits: Record<'File' | 'Old' | 'New', string>[]}} Bug */

@@ -1,17 +1,18 @@
-// Runs the simulator beside the page, so that a long run does not freeze it.
+// Runs the simulator in a web worker, so that a long run does not freeze the page.
 
-/** The globals of the worker: Go's support code defines Go, and the program uses request and reply. @type {any} */
+/** The worker's globals. wasm_exec.js defines Go, and the simulator uses request and reply. @type {any} */
 const scope = self
 
-/** Downloads, unpacks and compiles the program, all at the same time. */
+/** Downloads, decompresses and compiles the simulator as a stream. */
 async function compile() {
-  const answer = await fetch('../../../sim.wasm.gz')
-  if (!answer.ok || !answer.body) throw new Error(`sim.wasm.gz: ${answer.status} ${answer.statusText}`)
-  // Some hosts declare the compression, and then the browser has undone it. The first byte tells.
-  const [copy, file] = answer.body.tee(), peek = copy.getReader()
-  const {value: start} = await peek.read()
+  const response = await fetch('../../../sim.wasm.gz')
+  if (!response.ok || !response.body) throw new Error(`sim.wasm.gz: ${response.status} ${response.statusText}`)
+  // If the server sets Content-Encoding, the browser has already decompressed the file. Check the
+  // first byte for the gzip magic number.
+  const [copy, file] = response.body.tee(), peek = copy.getReader()
+  const {value: firstChunk} = await peek.read()
   peek.cancel()
-  const code = start?.[0] === 0x1f ? file.pipeThrough(new DecompressionStream('gzip')) : file
+  const code = firstChunk?.[0] === 0x1f ? file.pipeThrough(new DecompressionStream('gzip')) : file
   return WebAssembly.compileStreaming(new Response(code, {headers: {'Content-Type': 'application/wasm'}}))
 }
 
@@ -23,7 +24,7 @@ onmessage = async ({data: request, ports: [port]}) => {
     const go = new scope.Go()
     go.env = {PRAETOR_PLANTED: request.bug}
     const instance = await WebAssembly.instantiate(await program, go.importObject)
-    Object.assign(scope, {request: JSON.stringify(request), reply: '{"error": "The simulator crashed. The console of the browser has the reason."}'})
+    Object.assign(scope, {request: JSON.stringify(request), reply: '{"error": "The simulator crashed. See the browser console for details."}'})
     await go.run(instance)
     port.postMessage(scope.reply)
   } catch (error) {

@@ -1,38 +1,38 @@
-// The cluster at work: who leads, how far each server's log has come, and where everybody is.
+// The Cluster page: the leader, each server's log progress, and a map of the nodes.
 
 import {html, svg, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
-import {link} from '../address.js'
+import {link} from '../route.js'
 import {curl, praetor} from '../copy.js'
-import {flatten, places, rings, roundTrip} from '../distance.js'
+import {projectToPlane, placeLabels, rings, roundTrip} from '../distance.js'
 import {heading} from '../heading.js'
-import {answered, empty, icon, sign} from '../parts.js'
-import {committed, logs} from '../quorum.js'
-import {leaderless, servers} from '../pulse.js'
-import {milliseconds, trip} from '../words.js'
+import {withResponse, empty, icon, statusIcon} from '../components.js'
+import {commitIndex, logTails} from '../quorum.js'
+import {isLeaderless, serversPath} from '../clusterstate.js'
+import {milliseconds, formatRTT} from '../format.js'
 
-/** @typedef {import('../sentence.js').Server} Server */
+/** @typedef {import('../summary.js').Server} Server */
 /** @typedef {{Name: string, State: string, Incarnation: number, Server: boolean}} Member */
-/** @typedef {{Node: string, Coord: import('../distance.js').Coordinate}} Place */
+/** @typedef {{Node: string, Coord: import('../distance.js').Coordinate}} NodeCoordinate */
 
-const gossip = '/v1/internal/ui/gossip'
-const coordinates = '/v1/coordinate/nodes?stale'
+const gossipPath = '/v1/internal/ui/gossip'
+const coordinatesPath = '/v1/coordinate/nodes?stale'
 
-/** The end of each log that is drawn, in entries. */
-const width = 32
+/** The number of trailing log entries to draw. */
+const logTailLength = 32
 
-/** Above so many nodes the map has names only where the pointer is. */
-const named = 40
+/** With more nodes than this, the map shows names only on hover. */
+const maxLabeledNodes = 40
 
 /** @type {import('../app.js').Page} */
 export const cluster = {
-  name: 'cluster', title: 'Cluster', letter: 'c', needs: 'node:read on the node',
-  asks: () => [gossip, coordinates],
+  name: 'cluster', title: 'Cluster', shortcut: 'c', permissions: 'node:read on the node',
+  paths: () => [gossipPath, coordinatesPath],
   copy: () => [curl('operator/autopilot/state'), praetor('operator autopilot state'), praetor('operator raft list-peers')],
-  draw: at => html`${heading(cluster)}
-    <section class="raft"><h2>Consensus</h2>${answered(servers, 'No servers', body => raft(Object.values(body.Servers)))}</section>
-    <section class="gossip"><h2>Gossip</h2><div><div class="map">${answered(coordinates, 'No coordinates yet', nodes => map(nodes, app.body(gossip) ?? [], at.query.from ?? ''))}</div>
-      <div>${answered(gossip, 'Nothing heard', rumours)}</div></div></section>`,
+  draw: route => html`${heading(cluster)}
+    <section class="raft"><h2>Consensus</h2>${withResponse(serversPath, 'No servers', body => raft(Object.values(body.Servers)))}</section>
+    <section class="gossip"><h2>Gossip</h2><div><div class="map">${withResponse(coordinatesPath, 'No coordinates yet', nodes => map(nodes, app.body(gossipPath) ?? [], route.query.from ?? ''))}</div>
+      <div>${withResponse(gossipPath, 'No members', memberTable)}</div></div></section>`,
 }
 
 /** @param {Server[]} list */
@@ -40,58 +40,59 @@ function raft(list) {
   const sorted = [...list].sort((a, b) => a.Name.localeCompare(b.Name))
   const term = Math.max(...list.map(server => server.LastTerm))
   const last = Math.max(...list.map(server => server.LastIndex))
-  return html`<p class="numbers"><span><b>${term}</b> term</span><span><b>${last.toLocaleString('en')}</b> last entry</span><span><b>${committed(list).toLocaleString('en')}</b> committed</span></p>
-    <div class="logs ${leaderless() ? 'old' : ''}" role="table" aria-label="Servers and their logs">${logs(sorted, width).map(({server, cells, behind}) => html`<div role="row" class=${server.Healthy ? '' : 'sick'}>
-      <span role="cell" class="who">${server.Status === 'leader' && !leaderless() ? icon('leader', 'leader') : sign(server.Healthy ? 'passing' : 'critical')}<a href=${link('nodes', server.Name)}>${server.Name || server.Address}</a>
-        <span class="dim">${server.Status === 'leader' ? 'leads' : server.NodeType === 'voter' ? 'votes' : 'learns'}</span></span>
+  return html`<p class="numbers"><span><b>${term}</b> term</span><span><b>${last.toLocaleString('en')}</b> last entry</span><span><b>${commitIndex(list).toLocaleString('en')}</b> committed</span></p>
+    <div class="logs ${isLeaderless() ? 'old' : ''}" role="table" aria-label="Servers and their logs">${logTails(sorted, logTailLength).map(({server, cells, behind}) => html`<div role="row" class=${server.Healthy ? '' : 'unhealthy'}>
+      <span role="cell" class="server">${server.Status === 'leader' && !isLeaderless() ? icon('leader', 'leader') : statusIcon(server.Healthy ? 'passing' : 'critical')}<a href=${link('nodes', server.Name)}>${server.Name || server.Address}</a>
+        <span class="dim">${server.Status === 'leader' ? 'leader' : server.NodeType === 'voter' ? 'voter' : 'non-voter'}</span></span>
       <span role="cell" class="cells" aria-label="log up to ${server.LastIndex}">${cells.map(cell => html`<i class=${cell.state} title="entry ${cell.index}: ${cell.state}"></i>`)}</span>
-      <span role="cell" class="lag">${behind ? html`<em>${behind.toLocaleString('en')} behind</em>` : 'has all'}<span class="dim">index ${server.LastIndex.toLocaleString('en')}, term ${server.LastTerm}</span><span class="dim">${heard(server)}</span></span></div>`)}</div>
-    <p class="legend dim"><span><i class="committed"></i> committed: a majority has it</span> <span><i class="open"></i> not yet</span> <span><i class="absent"></i> missing</span></p>`
+      <span role="cell" class="lag">${behind ? html`<em>${behind.toLocaleString('en')} behind</em>` : 'up to date'}<span class="dim">index ${server.LastIndex.toLocaleString('en')}, term ${server.LastTerm}</span><span class="dim">${lastContact(server)}</span></span></div>`)}</div>
+    <p class="legend dim"><span><i class="committed"></i> committed (stored by a majority)</span> <span><i class="uncommitted"></i> uncommitted</span> <span><i class="absent"></i> missing</span></p>`
 }
 
 /** @param {Server} server */
-function heard(server) {
+function lastContact(server) {
   if (server.Status === 'leader') return server.Version.replace(/^.*\+praetor\./, 'version ')
   const ms = milliseconds(server.LastContact)
-  return ms < 1000 ? `heard ${Math.round(ms)} ms ago` : `silent for ${Math.round(ms / 1000)} s`
+  return ms < 1000 ? `contact ${Math.round(ms)} ms ago` : `no contact for ${Math.round(ms / 1000)} s`
 }
 
-/** Nodes as far from each other as a packet needs; a chosen one shows how long to every other.
- * @param {Place[]} nodes @param {Member[]} known @param {string} from */
-function map(nodes, known, from) {
-  if (nodes.length === 0) return empty('No coordinates yet', 'Nodes measure their round trips as they gossip.')
-  const points = flatten(nodes.map(node => node.Coord.Vec))
-  const most = (/** @type {0 | 1} */ axis) => Math.max(1e-9, ...points.map(point => Math.abs(point[axis])))
-  const scale = Math.min(270 / most(0), 125 / most(1))
-  const at = (/** @type {number} */ i) => ({x: 300 + points[i][0] * scale, y: 155 + points[i][1] * scale})
-  const here = nodes.findIndex(node => node.Node === from)
-  const center = here < 0 ? {x: 300, y: 155} : at(here)
-  const labels = nodes.map((node, i) => (i === here || here < 0 ? node.Node : `${node.Node} ${trip(roundTrip(nodes[here].Coord, node.Coord))}`))
-  const beside = nodes.length <= named ? places(nodes.map((_, i) => at(i)), labels, innerWidth < 760 ? 18 : 11) : []
-  const members = new Map(known.map(member => [member.Name, member]))
+/** Renders a map on which distance represents round-trip time. Selecting a node shows its round-trip
+ * time to every other node.
+ * @param {NodeCoordinate[]} nodes @param {Member[]} pool @param {string} from */
+function map(nodes, pool, from) {
+  if (nodes.length === 0) return empty('No coordinates yet', 'Nodes measure round-trip times as they gossip.')
+  const points = projectToPlane(nodes.map(node => node.Coord.Vec))
+  const extent = (/** @type {0 | 1} */ axis) => Math.max(1e-9, ...points.map(point => Math.abs(point[axis])))
+  const scale = Math.min(270 / extent(0), 125 / extent(1))
+  const position = (/** @type {number} */ i) => ({x: 300 + points[i][0] * scale, y: 155 + points[i][1] * scale})
+  const selected = nodes.findIndex(node => node.Node === from)
+  const center = selected < 0 ? {x: 300, y: 155} : position(selected)
+  const labels = nodes.map((node, i) => (i === selected || selected < 0 ? node.Node : `${node.Node} ${formatRTT(roundTrip(nodes[selected].Coord, node.Coord))}`))
+  const labelPositions = nodes.length <= maxLabeledNodes ? placeLabels(nodes.map((_, i) => position(i)), labels, innerWidth < 760 ? 18 : 11) : []
+  const members = new Map(pool.map(member => [member.Name, member]))
   return html`<svg viewBox="0 0 600 310" role="group" aria-label="Map of ${nodes.length} nodes by round-trip time">
-      ${(nodes.length > 1 ? rings(270 / scale) : []).map(ring => svg`<circle class="ring" cx=${center.x} cy=${center.y} r=${ring * scale}/><text class="ring" x=${center.x} y=${center.y - ring * scale - 3}>${trip(ring)}</text>`)}
+      ${(nodes.length > 1 ? rings(270 / scale) : []).map(ring => svg`<circle class="ring" cx=${center.x} cy=${center.y} r=${ring * scale}/><text class="ring" x=${center.x} y=${center.y - ring * scale - 3}>${formatRTT(ring)}</text>`)}
       ${nodes.map((node, i) => {
-        const {x, y} = at(i)
+        const {x, y} = position(i)
         const {State = 'unknown', Server = false} = members.get(node.Node) ?? {}
-        const name = beside[i] ?? (i === here ? {x, y: y - 12} : null)
-        return svg`<a href=${link('cluster', '', {from: i === here ? '' : node.Node})} class=${State} aria-label="${labels[i]}, ${State}">
-          ${here < 0 ? nothing : svg`<line x1=${center.x} y1=${center.y} x2=${x} y2=${y}/>`}
+        const name = labelPositions[i] ?? (i === selected ? {x, y: y - 12} : null)
+        return svg`<a href=${link('cluster', '', {from: i === selected ? '' : node.Node})} class=${State} aria-label="${labels[i]}, ${State}">
+          ${selected < 0 ? nothing : svg`<line x1=${center.x} y1=${center.y} x2=${x} y2=${y}/>`}
           ${Server ? svg`<rect x=${x - 7} y=${y - 7} width="14" height="14" rx="3"/>` : svg`<circle cx=${x} cy=${y} r="6"/>`}<title>${labels[i]}</title>
           ${name ? svg`<text x=${name.x} y=${name.y}>${labels[i]}</text>` : nothing}</a>`
       })}</svg>
-    <p class="legend dim">${from ? `Round trips from ${from}.` : 'The closer two nodes are here, the faster they reach each other. Choose one to see its round trips.'}</p>`
+    <p class="legend dim">${from ? `Round-trip times from ${from}.` : 'Distance on the map represents round-trip time. Select a node to see its times.'}</p>`
 }
 
-/** What this agent has heard of the others: first who is suspected or gone, then who had to speak
- * against a suspicion most often.
- * @param {Member[]} known */
-function rumours(known) {
+/** Renders this agent's view of the gossip pool. Members that are not alive come first, followed by
+ * those that have refuted the most suspicions.
+ * @param {Member[]} pool */
+function memberTable(pool) {
   const order = ['suspect', 'dead', 'left', 'alive']
-  const sorted = [...known].sort((a, b) => order.indexOf(a.State) - order.indexOf(b.State) || b.Incarnation - a.Incarnation || a.Name.localeCompare(b.Name))
-  const number = (/** @type {string} */ state) => known.filter(member => member.State === state).length
-  return html`<p class="numbers"><span><b>${number('alive')}</b> alive</span><span><b>${number('suspect')}</b> suspected</span><span><b>${number('dead')}</b> dead</span></p>
-    <table><thead><tr><th>Member</th><th>State</th><th title="It grows each time a member speaks against a suspicion">Incarnation</th></tr></thead>
+  const sorted = [...pool].sort((a, b) => order.indexOf(a.State) - order.indexOf(b.State) || b.Incarnation - a.Incarnation || a.Name.localeCompare(b.Name))
+  const countIn = (/** @type {string} */ state) => pool.filter(member => member.State === state).length
+  return html`<p class="numbers"><span><b>${countIn('alive')}</b> alive</span><span><b>${countIn('suspect')}</b> suspected</span><span><b>${countIn('dead')}</b> dead</span></p>
+    <table><thead><tr><th>Member</th><th>State</th><th title="Increases each time a member refutes a suspicion">Incarnation</th></tr></thead>
       <tbody>${sorted.slice(0, 8).map(member => html`<tr class=${member.State}><td><a href=${link('nodes', member.Name)}>${member.Name}</a></td><td>${member.State}</td><td>${member.Incarnation}</td></tr>`)}</tbody></table>
-    ${known.length > 8 ? html`<p class="dim"><a href=${link('members')}>and ${known.length - 8} more</a></p>` : nothing}`
+    ${pool.length > 8 ? html`<p class="dim"><a href=${link('members')}>and ${pool.length - 8} more</a></p>` : nothing}`
 }

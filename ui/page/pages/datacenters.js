@@ -1,58 +1,58 @@
-// Datacenters: how each one stands, as far as this agent reaches it.
+// The Datacenters page: the status of each datacenter that this agent can reach.
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
-import {unknownToken} from '../acl.js'
-import {link} from '../address.js'
+import {isUnknownToken} from '../acl.js'
+import {link} from '../route.js'
 import {curl, praetor} from '../copy.js'
-import {elsewhere, inDatacenter, outOfReach} from '../datacenter.js'
+import {datacenterURL, inDatacenter, isUnreachable} from '../datacenter.js'
 import {heading} from '../heading.js'
-import {answered, icon, loading, sign} from '../parts.js'
-import * as pulse from '../pulse.js'
-import {sentence} from '../sentence.js'
-import {count} from '../words.js'
+import {withResponse, icon, loading, statusIcon} from '../components.js'
+import * as clusterState from '../clusterstate.js'
+import {summarize} from '../summary.js'
+import {count} from '../format.js'
 
-/** Of so many datacenters the state is asked: an agent takes 32 questions. */
-const most = 8
+/** The maximum number of datacenters to watch. An agent accepts 32 paths per connection. */
+const maxWatched = 8
 
-/** What is asked about a datacenter.
+/** Returns the API paths to watch for a datacenter.
  * @param {string} dc */
-const about = dc => ({servers: inDatacenter(pulse.servers, dc), failing: inDatacenter(pulse.failing, dc), usage: inDatacenter(pulse.usage, dc)})
+const pathsFor = dc => ({servers: inDatacenter(clusterState.serversPath, dc), failing: inDatacenter(clusterState.failingPath, dc), usage: inDatacenter(clusterState.usagePath, dc)})
 
 /** @returns {string[]} */
-const names = () => [...(app.body(pulse.datacenters) ?? [])].sort()
+const names = () => [...(app.body(clusterState.datacentersPath) ?? [])].sort()
 
 /** @type {import('../app.js').Page} */
 export const datacenters = {
-  name: 'datacenters', title: 'Datacenters', letter: 'd',
-  asks: () => names().slice(0, most).flatMap(dc => Object.values(about(dc))),
+  name: 'datacenters', title: 'Datacenters', shortcut: 'd',
+  paths: () => names().slice(0, maxWatched).flatMap(dc => Object.values(pathsFor(dc))),
   copy: () => [curl('catalog/datacenters'), praetor('catalog datacenters'), praetor('members', '-wan')],
-  draw: () => html`${heading(datacenters, app.body(pulse.datacenters)?.length)}${answered(pulse.datacenters, 'None', () => html`<div class="cards">${names().map(card)}</div>`)}`,
+  draw: () => html`${heading(datacenters, app.body(clusterState.datacentersPath)?.length)}${withResponse(clusterState.datacentersPath, 'None', () => html`<div class="cards">${names().map(card)}</div>`)}`,
 }
 
-/** The address of a page in a datacenter; it leaves this one only if it must.
+/** Returns the URL of a page in dc. It avoids a reload if dc is the current datacenter.
  * @param {string} dc @param {string} hash */
-const to = (dc, hash) => (dc === pulse.here() ? hash : elsewhere(dc, hash))
+const pageURL = (dc, hash) => (dc === clusterState.currentDC() ? hash : datacenterURL(dc, hash))
 
 /** @param {string} dc @param {number} i */
 function card(dc, i) {
-  return html`<section class="card"><h2>${icon('datacenters')}<a href=${to(dc, link('services'))}>${dc}</a>${dc === pulse.here() ? html` <span class="tag role">shown</span>` : nothing}</h2>
-    ${i < most ? state(dc) : html`<p class="dim">Open it to see how it stands.</p>`}</section>`
+  return html`<section class="card"><h2>${icon('datacenters')}<a href=${pageURL(dc, link('services'))}>${dc}</a>${dc === clusterState.currentDC() ? html` <span class="tag role">current</span>` : nothing}</h2>
+    ${i < maxWatched ? state(dc) : html`<p class="dim">Open this datacenter to see its status.</p>`}</section>`
 }
 
 /** @param {string} dc */
 function state(dc) {
-  const ask = about(dc)
-  const answer = app.live.answers.get(ask.servers)
-  if (!answer) return loading
-  if (outOfReach(answer)) return html`<p class="notice bad"><b>It cannot be reached from here.</b> ${answer.error}</p>`
-  if (unknownToken(answer.error)) return html`<p class="notice bad">It does not know your token.</p>`
-  const usage = app.body(ask.usage)
-  const has = usage?.Usage?.[dc]
-  const said = sentence({autopilot: answer.body, leaderless: answer.status >= 500 || !answer.leader, failing: app.body(ask.failing), services: pulse.servicesIn(usage),
-    serversHidden: answer.status === 403, partial: pulse.partial(ask.failing)})
-  return html`${said ? html`<p class="notice ${said.level}">${said.parts.map(part => (part.href ? html`<a href=${to(dc, part.href)}>${part.text}</a>` : part.text))}</p>` : nothing}
-    ${has ? html`<p class="dim">${count(has.Nodes, 'node')}, ${count(has.Services, 'service')}, ${count(has.ServiceInstances, 'instance')}.</p>` : nothing}
-    <ul class="lines">${/** @type {import('../sentence.js').Server[]} */ (Object.values(answer.body?.Servers ?? {})).map(server => html`<li>${sign(server.Healthy ? 'passing' : 'critical')}
-      <b>${server.Name}</b><span class="mono dim">${server.Address}</span><span class="fill"></span>${server.Status === 'leader' ? 'leads' : ''}</li>`)}</ul>`
+  const paths = pathsFor(dc)
+  const response = app.live.responses.get(paths.servers)
+  if (!response) return loading
+  if (isUnreachable(response)) return html`<p class="notice bad"><b>Unreachable from this agent.</b> ${response.error}</p>`
+  if (isUnknownToken(response.error)) return html`<p class="notice bad">This datacenter does not recognize your token.</p>`
+  const usage = app.body(paths.usage)
+  const counts = usage?.Usage?.[dc]
+  const summary = summarize({autopilot: response.body, leaderless: response.status >= 500 || !response.leader, failing: app.body(paths.failing), services: clusterState.serviceCount(usage),
+    serversHidden: response.status === 403, partial: clusterState.mayBeFiltered(paths.failing)})
+  return html`${summary ? html`<p class="notice ${summary.level}">${summary.parts.map(part => (part.href ? html`<a href=${pageURL(dc, part.href)}>${part.text}</a>` : part.text))}</p>` : nothing}
+    ${counts ? html`<p class="dim">${count(counts.Nodes, 'node')}, ${count(counts.Services, 'service')}, ${count(counts.ServiceInstances, 'instance')}.</p>` : nothing}
+    <ul class="lines">${/** @type {import('../summary.js').Server[]} */ (Object.values(response.body?.Servers ?? {})).map(server => html`<li>${statusIcon(server.Healthy ? 'passing' : 'critical')}
+      <b>${server.Name}</b><span class="mono dim">${server.Address}</span><span class="fill"></span>${server.Status === 'leader' ? 'leader' : ''}</li>`)}</ul>`
 }

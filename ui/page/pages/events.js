@@ -1,67 +1,67 @@
-// Events: what happened while the page was open, and what people have fired.
+// The Events page: changes since the page was opened, and user events.
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {put} from '../api.js'
 import {curl, praetor} from '../copy.js'
-import {chosen} from '../datacenter.js'
-import {asCommand} from '../dialog.js'
+import {selectedDC} from '../datacenter.js'
+import {showCommands} from '../dialog.js'
 import {heading} from '../heading.js'
-import {ago, answered, empty, icon, toast} from '../parts.js'
-import {away, happened} from '../pulse.js'
+import {ago, withResponse, empty, icon, toast} from '../components.js'
+import {isRemoteDC, timeline} from '../clusterstate.js'
 import {bytesOf, hexDump, textOf} from '../value.js'
-import {duration} from '../words.js'
+import {duration} from '../format.js'
 
-/** @typedef {{ID: string, Name: string, Payload: string | null, NodeFilter: string, ServiceFilter: string, TagFilter: string, LTime: number}} Fired */
+/** @typedef {{ID: string, Name: string, Payload: string | null, NodeFilter: string, ServiceFilter: string, TagFilter: string, LTime: number}} UserEvent */
 
-const fired = '/v1/event/list'
-const signs = {good: 'passing', warn: 'warning', bad: 'critical', news: 'leader'}
+const eventsPath = '/v1/event/list'
+const icons = {good: 'passing', warn: 'warning', bad: 'critical', info: 'leader'}
 
 /** @type {import('../app.js').Page} */
 export const events = {
-  name: 'events', title: 'Events', letter: 'e', needs: 'event:read on the event',
-  asks: () => [fired],
+  name: 'events', title: 'Events', shortcut: 'e', permissions: 'event:read on the event',
+  paths: () => [eventsPath],
   copy: () => [curl('event/list'), praetor('watch', '-type=event')],
   draw: () => html`${heading(events)}<div class="columns">
-    <section><h2>While this page was open</h2><ul class="lines timeline">${happened.map(h => html`<li>${icon(signs[h.kind])}<a href=${h.href}>${h.text}</a>${h.times > 1 ? html`<span class="number">${h.times} times</span>` : nothing}<span class="fill"></span>${ago(h.time, duration)}</li>`)}
-      </ul>${happened.length ? nothing : empty('Nothing yet', 'Checks that turn and leaders that change will stand here. The agent keeps none of it.')}</section>
-    <section><h2>Fired by people and programs</h2>${away() ? html`<p class="notice">The agent remembers the events of its own datacenter. What is fired here goes to ${chosen}.</p>` : nothing}${answered(fired, 'None', (/** @type {Fired[]} */ list) => html`<ul class="lines">${[...list].reverse().map(event => html`<li>${icon('events')}<b>${event.Name}</b>
+    <section><h2>Since this page was opened</h2><ul class="lines timeline">${timeline.map(h => html`<li>${icon(icons[h.kind])}<a href=${h.href}>${h.text}</a>${h.times > 1 ? html`<span class="number">${h.times} times</span>` : nothing}<span class="fill"></span>${ago(h.time, duration)}</li>`)}
+      </ul>${timeline.length ? nothing : empty('Nothing yet', 'Check status changes and leader changes appear here. The agent does not store this history.')}</section>
+    <section><h2>User events</h2>${isRemoteDC() ? html`<p class="notice">This list shows events in the agent's own datacenter. Events that you fire here are sent to ${selectedDC}.</p>` : nothing}${withResponse(eventsPath, 'None', (/** @type {UserEvent[]} */ list) => html`<ul class="lines">${[...list].reverse().map(event => html`<li>${icon('events')}<b>${event.Name}</b>
         <span class="mono payload">${payload(event)}</span><span class="fill"></span><span class="dim">${[event.NodeFilter, event.ServiceFilter, event.TagFilter].filter(Boolean).join(' ')}</span></li>`)}</ul>
-        ${list.length ? nothing : html`<p class="dim">None that this agent remembers.</p>`}`)}
-      <form class="fire" @submit=${fire}><input name="name" required placeholder="Name" aria-label="Name of an event"><input name="payload" placeholder="Payload" aria-label="Payload"><button>Fire</button>
-        <button type="button" class="quiet" title="The same as a command" aria-label="Copy as" @click=${asTyped}>${icon('copy')}</button></form></section></div>`,
+        ${list.length ? nothing : html`<p class="dim">This agent has no recent events.</p>`}`)}
+      <form class="fire" @submit=${fire}><input name="name" required placeholder="Name" aria-label="Event name"><input name="payload" placeholder="Payload" aria-label="Payload"><button>Fire</button>
+        <button type="button" class="quiet" title="Show equivalent commands" aria-label="Copy as" @click=${copyAsCommands}>${icon('copy')}</button></form></section></div>`,
 }
 
-/** @param {Fired} event */
+/** @param {UserEvent} event */
 function payload({Payload}) {
   const bytes = bytesOf(Payload)
   return textOf(bytes)?.text ?? hexDump(bytes, 1)
 }
 
-/** What is typed into the form.
+/** Reads the form's current values.
  * @param {HTMLFormElement} form */
-function typed(form) {
+function readForm(form) {
   const fields = new FormData(form)
   const name = String(fields.get('name'))
   return {name, payload: String(fields.get('payload')), path: 'event/fire/' + encodeURIComponent(name)}
 }
 
 /** @param {Event} event */
-function asTyped(event) {
+function copyAsCommands(event) {
   const form = /** @type {HTMLButtonElement} */ (event.currentTarget).form
   if (!form?.reportValidity()) return
-  const {name, payload, path} = typed(form)
-  asCommand([curl(path, {method: 'PUT', body: payload}), praetor('event', `-name=${name}`, ...(payload ? [payload] : []))])
+  const {name, payload, path} = readForm(form)
+  showCommands([curl(path, {method: 'PUT', body: payload}), praetor('event', `-name=${name}`, ...(payload ? [payload] : []))])
 }
 
 /** @param {SubmitEvent} event */
 async function fire(event) {
   event.preventDefault()
   const form = /** @type {HTMLFormElement} */ (event.target)
-  const {path, payload} = typed(form)
+  const {path, payload} = readForm(form)
   try {
     await put(path, payload)
     form.reset()
-    toast('Fired')
+    toast('Event fired')
   } catch (error) {
     toast(String(error))
   }

@@ -1,30 +1,31 @@
-// Nodes: what fails first; of the selected one its services, checks, sessions and distances.
+// The Nodes page: all nodes, failing ones first, and the selected node's services, checks, sessions
+// and round-trip times.
 
 import {html, svg, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
 import {put} from '../api.js'
-import {link, encode} from '../address.js'
-import {checks} from '../checks.js'
+import {link, encode} from '../route.js'
+import {checkList} from '../checks.js'
 import {curl, praetor} from '../copy.js'
 import {confirm} from '../dialog.js'
 import {roundTrip} from '../distance.js'
-import {filtered, search} from '../filter.js'
-import {stateOf, worst, failingFirst, lifeCheck} from '../health.js'
+import {withFilter, search} from '../filter.js'
+import {stateOf, worst, failingFirst, serfCheckID} from '../health.js'
 import {heading} from '../heading.js'
-import {rows, once, filter, sideBySide} from '../list.js'
-import {answered, copyable, empty, facts, icon, sign, tagList, toast} from '../parts.js'
-import {away, servers} from '../pulse.js'
-import {count, trip} from '../words.js'
+import {rows, memoize, filter, sideBySide} from '../list.js'
+import {withResponse, copyable, empty, properties, icon, statusIcon, tagList, toast} from '../components.js'
+import {isRemoteDC, serversPath} from '../clusterstate.js'
+import {count, formatRTT} from '../format.js'
 
-/** @typedef {import('../app.js').Address} Address */
+/** @typedef {import('../app.js').Route} Route */
 /** @typedef {import('../health.js').Check} Check */
 /** @typedef {{ID: string, Node: string, Address: string, Datacenter: string, Meta: Record<string, string>, InstanceCount: number, ChecksPassing: number, ChecksWarning: number, ChecksCritical: number}} Summary */
 /** @typedef {{ID: string, Service: string, Tags: string[], Address: string, Port: number}} Service */
-/** @typedef {{Node: string, Coord: import('../distance.js').Coordinate}} Place */
+/** @typedef {{Node: string, Coord: import('../distance.js').Coordinate}} NodeCoordinate */
 
-const all = (/** @type {Address} */ at) => filtered('/v1/internal/ui/nodes?stale', at.query.q)
-const coordinates = '/v1/coordinate/nodes?stale'
-const about = (/** @type {string} */ node) => ({
+const listPath = (/** @type {Route} */ route) => withFilter('/v1/internal/ui/nodes?stale', route.query.q)
+const coordinatesPath = '/v1/coordinate/nodes?stale'
+const pathsFor = (/** @type {string} */ node) => ({
   services: `/v1/catalog/node-services/${encode(node)}?stale`,
   checks: `/v1/health/node/${encode(node)}?stale`,
   sessions: `/v1/session/node/${encode(node)}?stale`,
@@ -32,78 +33,80 @@ const about = (/** @type {string} */ node) => ({
 
 /** @type {import('../app.js').Page} */
 export const nodes = {
-  name: 'nodes', title: 'Nodes', letter: 'n', needs: 'node:read on the node, and service:read on its services',
-  asks: at => (at.id ? [all(at), coordinates, ...Object.values(about(at.id))] : [all(at)]),
-  copy: at => (at.id ? [curl(`catalog/node-services/${encode(at.id)}`), praetor('catalog services', `-node=${at.id}`)] : [curl(filtered('catalog/nodes', at.query.q)), praetor('catalog nodes', '-detailed')]),
-  draw: at => sideBySide(html`
-    ${heading(nodes, app.body(all(at))?.length)}${filter('Filter by name, address, metadata, or is:critical')}
-    ${answered(all(at), 'No nodes', body => list(body, at))}`,
-  at.id ? answered(about(at.id).services, 'No such node', body => node(at.id, body)) : nothing),
+  name: 'nodes', title: 'Nodes', shortcut: 'n', permissions: 'node:read on the node, and service:read on its services',
+  paths: route => (route.id ? [listPath(route), coordinatesPath, ...Object.values(pathsFor(route.id))] : [listPath(route)]),
+  copy: route => (route.id ? [curl(`catalog/node-services/${encode(route.id)}`), praetor('catalog services', `-node=${route.id}`)] : [curl(withFilter('catalog/nodes', route.query.q)), praetor('catalog nodes', '-detailed')]),
+  draw: route => sideBySide(html`
+    ${heading(nodes, app.body(listPath(route))?.length)}${filter('Filter by name, address, metadata, or is:critical')}
+    ${withResponse(listPath(route), 'No nodes', body => list(body, route))}`,
+  route.id ? withResponse(pathsFor(route.id).services, 'No such node', body => node(route.id, body)) : nothing),
 }
 
-/** What a server is for the others, by its node's ID. Servers are told apart by ID, since several may share an address.
+/** Returns the Raft status of the server with this node ID, or "". Servers are identified by ID because
+ * several may share an address.
  * @param {string} id */
-const role = id => /** @type {import('../sentence.js').Server | undefined} */ (app.body(servers)?.Servers[id])?.Status ?? ''
+const role = id => /** @type {import('../summary.js').Server | undefined} */ (app.body(serversPath)?.Servers[id])?.Status ?? ''
 
-/** @param {Summary[]} body @param {Address} at */
-function list(body, at) {
-  const wanted = at.query.q ?? ''
-  const found = once(body, wanted, () => failingFirst(search(body, wanted, n => [n.Node, n.Address, ...Object.entries(n.Meta).flat()].join(' '), stateOf), stateOf, n => n.Node))
-  if (found.length === 0) return empty('No node matches')
+/** @param {Summary[]} body @param {Route} route */
+function list(body, route) {
+  const query = route.query.q ?? ''
+  const found = memoize(body, query, () => failingFirst(search(body, query, n => [n.Node, n.Address, ...Object.entries(n.Meta).flat()].join(' '), stateOf), stateOf, n => n.Node))
+  if (found.length === 0) return empty('No matching nodes')
   return rows({
-    name: 'Nodes', items: found, selected: n => n.Node === at.id, href: n => link('nodes', n.Node, {q: at.query.q ?? ''}), look: stateOf,
-    row: n => html`${sign(stateOf(n))}<b>${n.Node}</b>${role(n.ID) ? html`<span class="tag role">${role(n.ID) === 'leader' ? icon('leader') : nothing}${role(n.ID) === 'leader' ? 'leader' : 'server'}</span>` : html`<span class="role"></span>`}
+    name: 'Nodes', items: found, selected: n => n.Node === route.id, href: n => link('nodes', n.Node, {q: route.query.q ?? ''}), className: stateOf,
+    row: n => html`${statusIcon(stateOf(n))}<b>${n.Node}</b>${role(n.ID) ? html`<span class="tag role">${role(n.ID) === 'leader' ? icon('leader') : nothing}${role(n.ID) === 'leader' ? 'leader' : 'server'}</span>` : html`<span class="role"></span>`}
       <span class="mono dim">${n.Address}</span><span class="amount">${n.InstanceCount}<span class="unit"> ${n.InstanceCount === 1 ? 'service' : 'services'}</span></span>`,
   })
 }
 
 /** @param {string} name @param {{Node: any, Services: Service[]} | null} body */
 function node(name, body) {
-  if (!body?.Node) return html`<header><h2>${name}</h2></header>${empty('No such node', 'It is not registered, or not any more.')}`
-  const ask = about(name)
+  if (!body?.Node) return html`<header><h2>${name}</h2></header>${empty('No such node', 'This node is not registered.')}`
+  const paths = pathsFor(name)
   /** @type {Check[]} */
-  const its = app.body(ask.checks) ?? []
-  const gone = its.some(check => check.CheckID === lifeCheck && check.Status === 'critical')
-  const alive = its.some(check => check.CheckID === lifeCheck && check.Status === 'passing')
-  const held = app.body(ask.sessions) ?? []
-  return html`<header>${sign(worst(its))}<h2>${name}</h2>${copyable(body.Node.Address, 'address')}<span class="fill"></span>
-      ${alive || (gone && away()) ? nothing : html`<button @click=${() => forget(name, gone)}>Remove…</button>`}</header>
+  const nodeChecks = app.body(paths.checks) ?? []
+  const isDown = nodeChecks.some(check => check.CheckID === serfCheckID && check.Status === 'critical')
+  const alive = nodeChecks.some(check => check.CheckID === serfCheckID && check.Status === 'passing')
+  const sessions = app.body(paths.sessions) ?? []
+  return html`<header>${statusIcon(worst(nodeChecks))}<h2>${name}</h2>${copyable(body.Node.Address, 'address')}<span class="fill"></span>
+      ${alive || (isDown && isRemoteDC()) ? nothing : html`<button @click=${() => confirmRemove(name, isDown)}>Remove…</button>`}</header>
     <h3>Services</h3>
-    <ul class="lines">${failingFirst(body.Services, s => worst(its.filter(c => c.ServiceID === s.ID)), s => s.Service).map(s => html`<li>${sign(worst(its.filter(c => c.ServiceID === s.ID)))}
+    <ul class="lines">${failingFirst(body.Services, s => worst(nodeChecks.filter(c => c.ServiceID === s.ID)), s => s.Service).map(s => html`<li>${statusIcon(worst(nodeChecks.filter(c => c.ServiceID === s.ID)))}
       <a href=${link('services', s.Service)}>${s.Service}</a>${copyable(`${s.Address || body.Node.Address}:${s.Port}`, 'address')}${tagList(s.Tags)}</li>`)}
       ${body.Services.length ? nothing : html`<li class="dim">None</li>`}</ul>
-    <h3>Checks</h3>${checks(its)}
-    ${held.length ? html`<h3>Sessions</h3><p><a href=${link('sessions', '', {q: name})}>${count(held.length, 'session')}</a> with this node.</p>` : nothing}
-    ${distances(name, app.body(coordinates) ?? [])}
-    ${facts([['ID', body.Node.ID], ['Datacenter', body.Node.Datacenter], ...Object.entries(body.Node.Meta)])}`
+    <h3>Checks</h3>${checkList(nodeChecks)}
+    ${sessions.length ? html`<h3>Sessions</h3><p><a href=${link('sessions', '', {q: name})}>${count(sessions.length, 'session')}</a> on this node.</p>` : nothing}
+    ${distances(name, app.body(coordinatesPath) ?? [])}
+    ${properties([['ID', body.Node.ID], ['Datacenter', body.Node.Datacenter], ...Object.entries(body.Node.Meta)])}`
 }
 
-/** How far the other nodes are, each as a line on a scale.
- * @param {string} name @param {Place[]} places */
-function distances(name, places) {
-  const here = places.find(place => place.Node === name)
-  const others = here ? places.filter(place => place !== here).map(place => ({name: place.Node, trip: roundTrip(here.Coord, place.Coord)})).sort((a, b) => a.trip - b.trip) : []
+/** Renders the round-trip times to the other nodes as ticks on a scale.
+ * @param {string} name @param {NodeCoordinate[]} coordinates */
+function distances(name, coordinates) {
+  const origin = coordinates.find(coordinate => coordinate.Node === name)
+  const others = origin ? coordinates.filter(coordinate => coordinate !== origin).map(coordinate => ({name: coordinate.Node, trip: roundTrip(origin.Coord, coordinate.Coord)})).sort((a, b) => a.trip - b.trip) : []
   if (others.length === 0) return nothing
-  const far = others[others.length - 1]
+  const farthest = others[others.length - 1]
   const ticks = others.filter((_, i) => i % Math.ceil(others.length / 200) === 0)
-  return html`<h3>Round trips</h3><figure class="trips"><svg viewBox="0 0 400 26" preserveAspectRatio="none" role="img" aria-label="From ${trip(others[0].trip)} to ${trip(far.trip)}">
-      ${ticks.map(other => svg`<line x1=${2 + (396 * other.trip) / far.trip} x2=${2 + (396 * other.trip) / far.trip} y1="4" y2="22"><title>${other.name} ${trip(other.trip)}</title></line>`)}</svg>
-    <figcaption><span>nearest <b>${others[0].name}</b> ${trip(others[0].trip)}</span><span>median ${trip(others[others.length >> 1].trip)}</span><span>farthest <b>${far.name}</b> ${trip(far.trip)}</span></figcaption></figure>`
+  return html`<h3>Round-trip times</h3><figure class="trips"><svg viewBox="0 0 400 26" preserveAspectRatio="none" role="img" aria-label="From ${formatRTT(others[0].trip)} to ${formatRTT(farthest.trip)}">
+      ${ticks.map(other => svg`<line x1=${2 + (396 * other.trip) / farthest.trip} x2=${2 + (396 * other.trip) / farthest.trip} y1="4" y2="22"><title>${other.name} ${formatRTT(other.trip)}</title></line>`)}</svg>
+    <figcaption><span>nearest <b>${others[0].name}</b> ${formatRTT(others[0].trip)}</span><span>median ${formatRTT(others[others.length >> 1].trip)}</span><span>farthest <b>${farthest.name}</b> ${formatRTT(farthest.trip)}</span></figcaption></figure>`
 }
 
-/** Takes a node out of the catalog, if no agent would bring it back.
- * @param {string} name @param {boolean} gone */
-function forget(name, gone) {
+/** Removes a node from the catalog after confirmation. It is offered only if no running agent would
+ * register the node again.
+ * @param {string} name @param {boolean} isDown */
+function confirmRemove(name, isDown) {
   const body = JSON.stringify({Node: name})
   confirm({
     title: `Remove ${name}?`, button: 'Remove',
-    text: html`<p>Its services and checks go from the catalog. ${gone ? 'If its agent comes back, it registers them again.' : 'It has no agent: who registered it may do so again.'}</p>`,
-    copy: [...(gone ? [praetor('force-leave', name)] : []), curl('catalog/deregister', {method: 'PUT', body})],
-    async go() {
-      if (gone) await put(`agent/force-leave/${encode(name)}`).catch(() => {}) // gossip may have forgotten it already
+    text: html`<p>Its services and checks will be removed from the catalog. ${isDown ? 'If its agent restarts, it will register them again.' : 'It has no agent, but whatever registered it may do so again.'}</p>`,
+    copy: [...(isDown ? [praetor('force-leave', name)] : []), curl('catalog/deregister', {method: 'PUT', body})],
+    async action() {
+      if (isDown) await put(`agent/force-leave/${encode(name)}`).catch(() => {}) // gossip may already have removed it
       await put('catalog/deregister', body)
       location.hash = link('nodes')
-      toast(`${name} is removed`)
+      toast(`Removed ${name}`)
     },
   })
 }

@@ -1,77 +1,79 @@
-// Sessions: who holds locks, what each depends on, and what becomes of its keys when it ends.
+// The Sessions page: lock holders, their health checks, and what happens to their keys when they
+// are invalidated.
 
 import {html, nothing} from '../vendor/lit-html.js'
 import {app} from '../app.js'
 import {put, read} from '../api.js'
-import {link, encode} from '../address.js'
+import {link, encode} from '../route.js'
 import {curl, praetor} from '../copy.js'
 import {confirm} from '../dialog.js'
 import {search} from '../filter.js'
 import {heading} from '../heading.js'
 import {rows, filter, sideBySide} from '../list.js'
-import {answered, copyable, empty, facts, icon, toast} from '../parts.js'
-import {count, duration} from '../words.js'
+import {withResponse, copyable, empty, properties, icon, toast} from '../components.js'
+import {count, duration} from '../format.js'
 
 /** @typedef {{ID: string, Name: string, Node: string, LockDelay: number, Behavior: string, TTL: string, NodeChecks: string[] | null, ServiceChecks: {ID: string}[] | null, CreateIndex: number}} Session */
 
-const all = '/v1/session/list?stale'
+const listPath = '/v1/session/list?stale'
 
-/** The keys that sessions hold, once somebody has asked: to find them, all keys are read.
+/** The keys that each session holds. They are loaded on demand, because finding them requires reading
+ * all keys.
  * @type {Map<string, string[]>} */
-const held = new Map()
+const heldKeys = new Map()
 
 /** @type {import('../app.js').Page} */
 export const sessions = {
-  name: 'sessions', title: 'Sessions', letter: 'l', needs: 'session:read on the node of the session',
-  asks: () => [all],
-  copy: at => (at.id ? [curl(`session/info/${at.id}`), praetor('session info', at.id)] : [curl('session/list'), praetor('session list')]),
-  draw: at => sideBySide(html`
-    ${heading(sessions, app.body(all)?.length)}${filter('Filter by name, node or ID')}
-    ${answered(all, 'No sessions', body => {
-      const found = search(/** @type {Session[]} */ (body), at.query.q ?? '', s => [s.Name, s.Node, s.ID].join(' '), () => '')
+  name: 'sessions', title: 'Sessions', shortcut: 'l', permissions: 'session:read on the node of the session',
+  paths: () => [listPath],
+  copy: route => (route.id ? [curl(`session/info/${route.id}`), praetor('session info', route.id)] : [curl('session/list'), praetor('session list')]),
+  draw: route => sideBySide(html`
+    ${heading(sessions, app.body(listPath)?.length)}${filter('Filter by name, node or ID')}
+    ${withResponse(listPath, 'No sessions', body => {
+      const found = search(/** @type {Session[]} */ (body), route.query.q ?? '', s => [s.Name, s.Node, s.ID].join(' '), () => '')
       return found.length ? rows({
-        name: 'Sessions', items: found, selected: s => s.ID === at.id, href: s => link('sessions', s.ID, {q: at.query.q ?? ''}),
+        name: 'Sessions', items: found, selected: s => s.ID === route.id, href: s => link('sessions', s.ID, {q: route.query.q ?? ''}),
         row: s => html`${icon('sessions')}<b>${s.Name || s.ID.slice(0, 8)}</b><span class="dim">${s.Node}</span><span class="amount">${s.TTL || 'no TTL'}</span>`,
-      }) : empty(body.length ? 'No session matches' : 'No sessions', 'A session holds locks on keys. praetor lock begins one.')
-    })}`, at.id ? detail(at.id) : nothing),
+      }) : empty(body.length ? 'No matching sessions' : 'No sessions', 'A session holds locks on keys. Run "praetor lock" to create one.')
+    })}`, route.id ? detail(route.id) : nothing),
 }
 
 /** @param {string} id */
 function detail(id) {
-  const session = /** @type {Session[]} */ (app.body(all) ?? []).find(s => s.ID === id)
-  if (!session) return empty('No such session', 'It has ended, or you may not see it.')
-  const keys = held.get(id)
-  return html`<header>${icon('sessions')}<h2>${session.Name || 'Session'}</h2><span class="fill"></span><button class="danger" @click=${() => end(session)}>End…</button></header>
-    ${facts([
+  const session = /** @type {Session[]} */ (app.body(listPath) ?? []).find(s => s.ID === id)
+  if (!session) return empty('No such session', 'It has been invalidated, or you do not have permission to view it.')
+  const keys = heldKeys.get(id)
+  return html`<header>${icon('sessions')}<h2>${session.Name || 'Session'}</h2><span class="fill"></span><button class="danger" @click=${() => confirmDestroy(session)}>Destroy…</button></header>
+    ${properties([
       ['ID', copyable(id, 'ID')], ['Node', html`<a href=${link('nodes', session.Node)}>${session.Node}</a>`],
-      ['TTL', session.TTL || 'none: it lives as long as its node and checks'], ['When it ends', session.Behavior === 'delete' ? 'its keys are deleted' : 'its keys are released'],
+      ['TTL', session.TTL || 'none (valid while its node and checks are healthy)'], ['On invalidation', session.Behavior === 'delete' ? 'its keys are deleted' : 'its keys are released'],
       ['Lock delay', duration(session.LockDelay / 1e6)], ['Depends on', [...(session.NodeChecks ?? []), ...(session.ServiceChecks ?? []).map(c => c.ID)].join(', ') || 'no checks'],
     ])}
-    <h3>Keys</h3>${keys ? html`<ul class="lines">${keys.map(key => html`<li>${icon('key')}<a href=${link('kv', key)}>${key}</a></li>`)}${keys.length ? nothing : html`<li class="dim">It holds no key that you may read.</li>`}</ul>`
-      : html`<p><button @click=${() => look().then(() => app.draw(), error => toast(String(error)))}>Find the keys that it holds</button></p>`}`
+    <h3>Keys</h3>${keys ? html`<ul class="lines">${keys.map(key => html`<li>${icon('key')}<a href=${link('kv', key)}>${key}</a></li>`)}${keys.length ? nothing : html`<li class="dim">This session holds no keys that you can read.</li>`}</ul>`
+      : html`<p><button @click=${() => loadHeldKeys().then(() => app.draw(), error => toast(String(error)))}>Find locked keys</button></p>`}`
 }
 
-/** Reads all keys, to know who holds which. */
-async function look() {
+/** Reads all keys to find out which session holds each. */
+async function loadHeldKeys() {
   const entries = /** @type {import('../folder.js').Entry[]} */ ((await read('kv/?recurse&stale')) ?? [])
-  held.clear()
-  for (const session of /** @type {Session[]} */ (app.body(all) ?? [])) held.set(session.ID, [])
-  for (const {Session, Key} of entries) if (Session) held.get(Session)?.push(Key)
+  heldKeys.clear()
+  for (const session of /** @type {Session[]} */ (app.body(listPath) ?? [])) heldKeys.set(session.ID, [])
+  for (const {Session, Key} of entries) if (Session) heldKeys.get(Session)?.push(Key)
 }
 
 /** @param {Session} session */
-async function end(session) {
-  await look().catch(() => {})
-  const keys = held.get(session.ID) ?? []
+async function confirmDestroy(session) {
+  await loadHeldKeys().catch(() => {})
+  const keys = heldKeys.get(session.ID) ?? []
   confirm({
-    title: `End the session ${session.Name}?`, button: 'End it',
-    text: html`<p>${keys.length ? html`${count(keys.length, 'key')} will be ${session.Behavior === 'delete' ? html`<b>deleted</b>` : 'released'}:` : 'It holds no key that you may read.'}</p>
+    title: `Destroy session ${session.Name}?`, button: 'Destroy',
+    text: html`<p>${keys.length ? html`${count(keys.length, 'key')} will be ${session.Behavior === 'delete' ? html`<b>deleted</b>` : 'released'}:` : 'This session holds no keys that you can read.'}</p>
       <ol class="plan">${keys.slice(0, 100).map(key => html`<li>${key}</li>`)}</ol>`,
     copy: [curl(`session/destroy/${encode(session.ID)}`, {method: 'PUT'}), praetor('session destroy', session.ID)],
-    async go() {
+    async action() {
       await put(`session/destroy/${encode(session.ID)}`)
       location.hash = link('sessions')
-      toast('The session has ended')
+      toast('Session destroyed')
     },
   })
 }

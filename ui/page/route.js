@@ -1,18 +1,18 @@
-// The address of what is shown: everything that one sees is in it, so a link shows
-// the same to somebody else. It is the part behind "#", so the page never moves and
-// relative links to /v1/ work behind any proxy.
+// Routes. A route holds the entire view state, so a link shows the same view to anyone. It is
+// stored in the URL fragment, so the document's path never changes and relative links to /v1/ work
+// behind any proxy.
 //
 //   #/services/web?q=v2        page "services", id "web", query {q: "v2"}
 //   #/kv/config/web/port       page "kv", id "config/web/port"
 
-/** @typedef {{page: string, id: string, query: Record<string, string>, dc?: string}} Address "dc" only if it stands here */
+/** @typedef {{page: string, id: string, query: Record<string, string>, dc?: string}} Route dc is set only if the route names one */
 
-/** The pages on which an id may contain slashes. */
-const deep = new Set(['kv'])
+/** Pages whose IDs may contain slashes. */
+const nestedPages = new Set(['kv'])
 
 const pages = new Set(['services', 'nodes', 'kv', 'sessions', 'members', 'events', 'cluster', 'datacenters', 'access'])
 
-/** Encodes an id for an address or for a path of the API: once, and slashes stay.
+/** Percent-encodes an ID for a route or an API path, preserving slashes.
  * @param {string} id */
 export function encode(id) {
   return id.split('/').map(encodeURIComponent).join('/')
@@ -23,13 +23,13 @@ function decode(text) {
   try {
     return decodeURIComponent(text)
   } catch {
-    return text // a stray "%" that somebody typed
+    return text // the user typed a stray "%"
   }
 }
 
-/** Reads an address. One that Consul's page would have, /dc1/services/web/instances, works too: it
- * begins with the datacenter.
- * @param {string} hash @returns {Address} */
+/** Parses a route. It also accepts routes from Consul's UI, which start with the datacenter, such as
+ * /dc1/services/web/instances.
+ * @param {string} hash @returns {Route} */
 export function parse(hash) {
   const [path, search = ''] = split(hash.replace(/^#?\/?/, ''), '?')
   const parts = path.split('/')
@@ -37,17 +37,17 @@ export function parse(hash) {
   const [page, ...rest] = parts
   if (!pages.has(page)) return {page: 'services', id: '', query: {}}
   if ('dc' in dc && page === 'kv' && rest.length > 1 && rest.at(-1) === 'edit') rest.pop() // Consul's link to a key
-  const id = deep.has(page) ? rest.join('/') : rest[0] ?? ''
+  const id = nestedPages.has(page) ? rest.join('/') : rest[0] ?? ''
   return {page, id: id.split('/').map(decode).join('/'), query: Object.fromEntries(new URLSearchParams(search)), ...dc}
 }
 
-/** @param {string} text @param {string} at @returns {string[]} */
-function split(text, at) {
-  const i = text.indexOf(at)
+/** @param {string} text @param {string} separator @returns {string[]} */
+function split(text, separator) {
+  const i = text.indexOf(separator)
   return i < 0 ? [text] : [text.slice(0, i), text.slice(i + 1)]
 }
 
-/** Writes an address. Empty parts of the query are left out.
+/** Formats a route, omitting empty query parameters.
  * @param {string} page @param {string} [id] @param {Record<string, string>} [query] */
 export function link(page, id = '', query = {}) {
   const search = new URLSearchParams(Object.entries(query).filter(([, value]) => value !== '')).toString()
