@@ -16,43 +16,43 @@ import (
 // refuses is answered with 500.
 func (a *API) aclRoutes() []route {
 	// row is the route of one kind of row. A PUT without an ID creates one.
-	row := func(path, parameters string, get, put, remove handler) route {
-		return route{path: path, to: anyone, methods: []method{{"GET", parameters, aclRead, get}, {"PUT", "", aclWrite, put}, {"DELETE", "", aclWrite, remove}}}
+	crudRoute := func(path, parameters string, get, put, remove handler) route {
+		return route{path: path, audience: anyone, methods: []method{{"GET", parameters, aclRead, get}, {"PUT", "", aclWrite, put}, {"DELETE", "", aclWrite, remove}}}
 	}
 	return []route{
-		{path: "/v1/acl/bootstrap", to: anyone, methods: []method{{"PUT", "", nothing, a.inPrimary(a.aclBootstrap)}}},
-		{path: "/v1/acl/replication", to: anyone, methods: []method{{"GET", "", nothing, a.aclReplication}}},
-		{path: "/v1/acl/explain", to: anyone, local: true, travels: true, methods: []method{{"GET", "resource access name as", explainNeed, a.aclExplain}}},
-		{path: "/v1/internal/acl/authorize", to: anyone, methods: []method{{"POST", "", anyToken, a.aclAuthorize}}},
-		{path: "/v1/agent/token/", to: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentToken}}},
+		{path: "/v1/acl/bootstrap", audience: anyone, methods: []method{{"PUT", "", public, a.inPrimary(a.aclBootstrap)}}},
+		{path: "/v1/acl/replication", audience: anyone, methods: []method{{"GET", "", public, a.aclReplication}}},
+		{path: "/v1/acl/explain", audience: anyone, local: true, crossDC: true, methods: []method{{"GET", "resource access name as", explainPermission, a.aclExplain}}},
+		{path: "/v1/internal/acl/authorize", audience: anyone, methods: []method{{"POST", "", anyToken, a.aclAuthorize}}},
+		{path: "/v1/agent/token/", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentToken}}},
 
-		{path: "/v1/acl/tokens", to: anyone, methods: []method{{"GET", "policy role authmethod servicename", aclRead, a.tokenList}}},
-		{path: "/v1/acl/token/self", to: anyone, methods: []method{{"GET", "expanded", anyToken, a.tokenSelf}}},
-		row("/v1/acl/token/", "expanded", a.tokenGet, a.tokenPut, a.tokenDelete),
+		{path: "/v1/acl/tokens", audience: anyone, methods: []method{{"GET", "policy role authmethod servicename", aclRead, a.tokenList}}},
+		{path: "/v1/acl/token/self", audience: anyone, methods: []method{{"GET", "expanded", anyToken, a.tokenSelf}}},
+		crudRoute("/v1/acl/token/", "expanded", a.tokenGet, a.tokenPut, a.tokenDelete),
 
-		{path: "/v1/acl/policies", to: anyone, methods: []method{{"GET", "", aclRead, a.inCopy(a.policyList)}}},
-		{path: "/v1/acl/policy/name/", to: anyone, methods: []method{{"GET", "", aclRead, a.inCopy(readRow(a, acl.Named, asItIs[*acl.Policy]))}}},
-		row("/v1/acl/policy/", "", a.inCopy(readRow(a, acl.Get, asItIs[*acl.Policy])), a.inPrimary(a.policyPut), a.inPrimary(deleteRow[*acl.Policy](a))),
+		{path: "/v1/acl/policies", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(a.policyList)}}},
+		{path: "/v1/acl/policy/name/", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(readRow(a, acl.Named, unchanged[*acl.Policy]))}}},
+		crudRoute("/v1/acl/policy/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, unchanged[*acl.Policy])), a.inPrimary(a.policyPut), a.inPrimary(deleteRow[*acl.Policy](a))),
 
-		{path: "/v1/acl/roles", to: anyone, methods: []method{{"GET", "policy", aclRead, a.inCopy(a.roleList)}}},
-		{path: "/v1/acl/role/name/", to: anyone, methods: []method{{"GET", "", aclRead, a.inCopy(readRow(a, acl.Named, roleShape))}}},
-		row("/v1/acl/role/", "", a.inCopy(readRow(a, acl.Get, roleShape)), a.inPrimary(a.rolePut), a.inPrimary(deleteRow[*acl.Role](a))),
+		{path: "/v1/acl/roles", audience: anyone, methods: []method{{"GET", "policy", aclRead, a.inReplicaOrPrimary(a.roleList)}}},
+		{path: "/v1/acl/role/name/", audience: anyone, methods: []method{{"GET", "", aclRead, a.inReplicaOrPrimary(readRow(a, acl.Named, withCurrentLinks))}}},
+		crudRoute("/v1/acl/role/", "", a.inReplicaOrPrimary(readRow(a, acl.Get, withCurrentLinks)), a.inPrimary(a.rolePut), a.inPrimary(deleteRow[*acl.Role](a))),
 
-		{path: "/v1/acl/templated-policies", to: anyone, methods: []method{{"GET", "", aclRead, templateList}}},
-		{path: "/v1/acl/templated-policy/name/", to: anyone, methods: []method{{"GET", "", aclRead, templateGet}}},
-		{path: "/v1/acl/templated-policy/preview/", to: anyone, methods: []method{{"POST", "", aclRead, templatePreview}}},
+		{path: "/v1/acl/templated-policies", audience: anyone, methods: []method{{"GET", "", aclRead, templateList}}},
+		{path: "/v1/acl/templated-policy/name/", audience: anyone, methods: []method{{"GET", "", aclRead, templateGet}}},
+		{path: "/v1/acl/templated-policy/preview/", audience: anyone, methods: []method{{"POST", "", aclRead, templatePreview}}},
 
-		{path: "/v1/acl/auth-methods", to: anyone, methods: []method{{"GET", "", aclRead, a.methodList}}},
-		row("/v1/acl/auth-method/", "", readRow(a, acl.Get, methodShape), a.methodPut, deleteRow[*acl.AuthMethod](a)),
-		{path: "/v1/acl/binding-rules", to: anyone, methods: []method{{"GET", "authmethod", aclRead, a.bindingList}}},
-		row("/v1/acl/binding-rule/", "", readRow(a, acl.Get, asItIs[*acl.BindingRule]), a.bindingPut, deleteRow[*acl.BindingRule](a)),
-		{path: "/v1/acl/login", to: anyone, methods: []method{{"POST", "", nothing, a.aclLogin}}},
-		{path: "/v1/acl/logout", to: anyone, methods: []method{{"POST", "", &need{text: "a token that a login has made"}, a.aclLogout}}},
+		{path: "/v1/acl/auth-methods", audience: anyone, methods: []method{{"GET", "", aclRead, a.authMethodList}}},
+		crudRoute("/v1/acl/auth-method/", "", readRow(a, acl.Get, redactAuthMethod), a.authMethodPut, deleteRow[*acl.AuthMethod](a)),
+		{path: "/v1/acl/binding-rules", audience: anyone, methods: []method{{"GET", "authmethod", aclRead, a.bindingList}}},
+		crudRoute("/v1/acl/binding-rule/", "", readRow(a, acl.Get, unchanged[*acl.BindingRule]), a.bindingPut, deleteRow[*acl.BindingRule](a)),
+		{path: "/v1/acl/login", audience: anyone, methods: []method{{"POST", "", public, a.aclLogin}}},
+		{path: "/v1/acl/logout", audience: anyone, methods: []method{{"POST", "", &permission{text: "a token that a login has made"}, a.aclLogout}}},
 	}
 }
 
-// isACL reports whether a route exists only while access control is on.
-func isACL(path string) bool {
+// isACLPath reports whether a route exists only while access control is on.
+func isACLPath(path string) bool {
 	return strings.HasPrefix(path, "/v1/acl/") || strings.HasPrefix(path, "/v1/internal/acl/") || strings.HasPrefix(path, "/v1/agent/token/")
 }
 
@@ -60,8 +60,8 @@ func isACL(path string) bool {
 // no further, even if datacenters disagree about which one that is.
 const headerPrimary = "X-Praetor-Primary"
 
-// toPrimary returns the error that lets the primary datacenter answer.
-func (a *API) toPrimary(c *call) error {
+// forwardToPrimary returns the error that lets the primary datacenter answer.
+func (a *API) forwardToPrimary(c *call) error {
 	if c.r.Header.Get(headerPrimary) != "" {
 		return a.cfg.Access.NotPrimary()
 	}
@@ -72,26 +72,26 @@ func (a *API) toPrimary(c *call) error {
 	q.Del("dc")
 	q.Del("datacenter")
 	c.r.URL.RawQuery = q.Encode()
-	return elsewhere(a.cfg.Access.Primary)
+	return otherDatacenterError(a.cfg.Access.Primary)
 }
 
 // inPrimary runs a handler in the primary datacenter.
-func (a *API) inPrimary(do handler) handler {
+func (a *API) inPrimary(h handler) handler {
 	return func(c *call) (any, error) {
 		if a.cfg.Access.Secondary() {
-			return nil, a.toPrimary(c)
+			return nil, a.forwardToPrimary(c)
 		}
-		return do(c)
+		return h(c)
 	}
 }
 
-// inCopy runs a handler here if the policies and roles are here, and else in the primary datacenter.
-func (a *API) inCopy(do handler) handler {
+// inReplicaOrPrimary runs a handler here if the policies and roles are here, and else in the primary datacenter.
+func (a *API) inReplicaOrPrimary(h handler) handler {
 	return func(c *call) (any, error) {
 		if a.cfg.Store.View().ACL.Copy.Index == 0 {
-			return a.inPrimary(do)(c)
+			return a.inPrimary(h)(c)
 		}
-		return do(c)
+		return h(c)
 	}
 }
 
@@ -112,52 +112,52 @@ type aclRow interface {
 }
 
 // readRow answers the row that the path names.
-func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, shape func(*call, *acl.State, R) R) handler {
+func readRow[R aclRow](a *API, find func(*acl.State, string, *radix.Waiter) R, convert func(*call, *acl.State, R) R) handler {
 	return func(c *call) (any, error) {
-		var none R
+		var zero R
 		if c.rest == "" {
-			return nil, Invalidf("Missing %s ID or name: it is the last part of the path", none.Kind())
+			return nil, Invalidf("Missing %s ID or name: it is the last part of the path", zero.Kind())
 		}
 		return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
-			if r := find(s, c.rest, w); r != none {
-				return shape(c, s, r)
+			if r := find(s, c.rest, w); r != zero {
+				return convert(c, s, r)
 			}
-			return Missingf("Requested %s does not exist: %v", none.Kind(), acl.ErrNotFound)
+			return Missingf("Requested %s does not exist: %v", zero.Kind(), acl.ErrNotFound)
 		})
 	}
 }
 
-func asItIs[R acl.Row](_ *call, _ *acl.State, r R) R { return r }
+func unchanged[R acl.Row](_ *call, _ *acl.State, r R) R { return r }
 
 // deleteRow deletes the row that the path names.
 func deleteRow[R aclRow](a *API) handler {
 	return func(c *call) (any, error) {
-		var none R
+		var zero R
 		if c.rest == "" {
-			return nil, Invalidf("Missing %s ID: it is the last part of the path", none.Kind())
+			return nil, Invalidf("Missing %s ID: it is the last part of the path", zero.Kind())
 		}
 		r := acl.Get[R](a.cfg.Store.View().ACL, c.rest, nil)
-		if r == none {
-			return nil, Missingf("Cannot find %s to delete", none.Kind())
+		if r == zero {
+			return nil, Missingf("Cannot find %s to delete", zero.Kind())
 		}
-		return a.remove(c, r)
+		return a.deleteACLRow(c, r)
 	}
 }
 
-func (a *API) remove(c *call, r acl.Row) (any, error) {
+func (a *API) deleteACLRow(c *call, r acl.Row) (any, error) {
 	_, err := a.cfg.Access.Write(c.r.Context(), acl.Command{Op: acl.OpDelete, Delete: []acl.Ref{acl.RefOf(r)}})
 	return boolOrError(true, err)
 }
 
-// put stores a row and answers it. It warns if one rule now hides another.
-func (a *API) put(c *call, op acl.Op, r acl.Row) (any, error) {
+// putACLRow stores a row and answers it. It warns if one rule now hides another.
+func (a *API) putACLRow(c *call, op acl.Op, r acl.Row) (any, error) {
 	stored, err := a.cfg.Access.Write(c.r.Context(), acl.Put(op, r))
 	if err != nil {
 		return nil, err
 	}
 	if a.cfg.Access.Confirm(c.r.Context()) == nil {
-		for _, sentence := range a.cfg.Store.View().ACL.SurprisesOf(acl.RefOf(stored), a.cfg.Datacenter) {
-			c.warn(sentence)
+		for _, warning := range a.cfg.Store.View().ACL.ShadowWarningsFor(acl.RefOf(stored), a.cfg.Datacenter) {
+			c.warn(warning)
 		}
 	}
 	return stored, nil
@@ -166,20 +166,20 @@ func (a *API) put(c *call, op acl.Op, r acl.Row) (any, error) {
 // putWithID creates a row with a new ID, or replaces the one that the path names.
 func (a *API) putWithID(c *call, r acl.Row, id *string) (any, error) {
 	if c.rest != "" {
-		if err := takeID(c, r, id); err != nil {
+		if err := setIDFromPath(c, r, id); err != nil {
 			return nil, err
 		}
-		return a.put(c, acl.OpUpdate, r)
+		return a.putACLRow(c, acl.OpUpdate, r)
 	}
 	if *id != "" {
 		return nil, Invalidf("Cannot specify the ID when creating a %s", r.Kind())
 	}
 	*id = a.newID()
-	return a.put(c, acl.OpCreate, r)
+	return a.putACLRow(c, acl.OpCreate, r)
 }
 
-// takeID gives a row the ID in the path.
-func takeID(c *call, r acl.Row, id *string) error {
+// setIDFromPath gives a row the ID in the path.
+func setIDFromPath(c *call, r acl.Row, id *string) error {
 	if *id != "" && !strings.EqualFold(*id, c.rest) {
 		return Invalidf("The %s's ID in URL and payload do not match", r.Kind())
 	}
@@ -192,38 +192,38 @@ func (a *API) newID() string {
 	return entropy.UUID([16]byte(seed[:]))
 }
 
-// withFields is a body that apitypes.DecodeFields reads into v.
-type withFields struct {
-	v      any
-	others apitypes.Fields
+// aclBody is a body that apitypes.DecodeFields reads into v.
+type aclBody struct {
+	v           any
+	extraFields apitypes.Fields
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts. Clients send back
 // the stamp of the row that they have read.
-func (w *withFields) UnmarshalJSON(b []byte) error {
-	return apitypes.DecodeFields(b, w.v, w.others, apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
+func (w *aclBody) UnmarshalJSON(b []byte) error {
+	return apitypes.DecodeFields(b, w.v, w.extraFields, apitypes.Fields{"Hash": nil, "CreateIndex": nil, "ModifyIndex": nil})
 }
 
-// exactList is a list of objects without unknown fields: with a misspelt
+// strictList is a list of objects without unknown fields: with a misspelt
 // Datacenters, an identity would count everywhere.
-type exactList[T any] struct{ to *[]T }
+type strictList[T any] struct{ dst *[]T }
 
 // UnmarshalJSON reads each element with apitypes.DecodeFields.
-func (l *exactList[T]) UnmarshalJSON(b []byte) error {
+func (l *strictList[T]) UnmarshalJSON(b []byte) error {
 	var items []json.RawMessage
 	err := json.Unmarshal(b, &items)
-	*l.to = make([]T, len(items))
+	*l.dst = make([]T, len(items))
 	for i, item := range items {
-		err = errors.Join(err, apitypes.DecodeFields(item, &(*l.to)[i], apitypes.Fields{"TemplateID": nil}))
+		err = errors.Join(err, apitypes.DecodeFields(item, &(*l.dst)[i], apitypes.Fields{"TemplateID": nil}))
 	}
 	return err
 }
 
 func grantFields(g *acl.Grants) apitypes.Fields {
 	return apitypes.Fields{
-		"ServiceIdentities": &exactList[acl.ServiceIdentity]{&g.ServiceIdentities},
-		"NodeIdentities":    &exactList[acl.NodeIdentity]{&g.NodeIdentities},
-		"TemplatedPolicies": &exactList[acl.TemplatedPolicy]{&g.TemplatedPolicies},
+		"ServiceIdentities": &strictList[acl.ServiceIdentity]{&g.ServiceIdentities},
+		"NodeIdentities":    &strictList[acl.NodeIdentity]{&g.NodeIdentities},
+		"TemplatedPolicies": &strictList[acl.TemplatedPolicy]{&g.TemplatedPolicies},
 	}
 }
 

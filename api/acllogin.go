@@ -19,14 +19,14 @@ import (
 	"praetor/internal/lib/redact"
 )
 
-// methodShape hides the secret of an auth method from who may not see secrets.
-func methodShape(c *call, _ *acl.State, stored *acl.AuthMethod) *acl.AuthMethod {
+// redactAuthMethod hides the secret of an auth method from who may not see secrets.
+func redactAuthMethod(c *call, _ *acl.State, stored *acl.AuthMethod) *acl.AuthMethod {
 	var config map[string]any
-	if c.seesSecrets() || json.Unmarshal(stored.Config, &config) != nil {
+	if c.canReadSecrets() || json.Unmarshal(stored.Config, &config) != nil {
 		return stored
 	}
 	for key, value := range config {
-		if redact.Name(key) {
+		if redact.IsSecretName(key) {
 			config[key] = redacted
 		} else if text, ok := value.(string); ok && strings.Contains(text, "://") {
 			config[key] = redact.URL(text)
@@ -39,9 +39,9 @@ func methodShape(c *call, _ *acl.State, stored *acl.AuthMethod) *acl.AuthMethod 
 	return &m
 }
 
-func (a *API) methodList(c *call) (any, error) {
+func (a *API) authMethodList(c *call) (any, error) {
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
-		return mapped(acl.All[*acl.AuthMethod](s, w), func(stored *acl.AuthMethod) acl.AuthMethod {
+		return mapSlice(acl.All[*acl.AuthMethod](s, w), func(stored *acl.AuthMethod) acl.AuthMethod {
 			m := *stored
 			m.Config = nil
 			return m
@@ -49,13 +49,13 @@ func (a *API) methodList(c *call) (any, error) {
 	})
 }
 
-func (a *API) methodPut(c *call) (any, error) {
+func (a *API) authMethodPut(c *call) (any, error) {
 	m, ttl, op := new(acl.AuthMethod), Duration(0), acl.OpCreate
-	if err := c.decode(&withFields{m, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Absent}}); err != nil {
+	if err := c.decode(&aclBody{m, apitypes.Fields{"MaxTokenTTL": &ttl, "NamespaceRules": apitypes.Absent}}); err != nil {
 		return nil, err
 	}
 	if c.rest != "" {
-		if err := takeID(c, m, &m.Name); err != nil {
+		if err := setIDFromPath(c, m, &m.Name); err != nil {
 			return nil, err
 		}
 		if old := acl.Get[*acl.AuthMethod](a.cfg.Store.View().ACL, m.Name, nil); old != nil {
@@ -74,22 +74,22 @@ func (a *API) methodPut(c *call) (any, error) {
 	case ttl != 0:
 		m.MaxTokenTTL = ttl.String()
 	}
-	return a.put(c, op, m)
+	return a.putACLRow(c, op, m)
 }
 
-// bindingsOf returns the binding rules of an auth method, or with "" of all.
-func bindingsOf(s *acl.State, method string, w *radix.Waiter) []*acl.BindingRule {
-	return kept(acl.All[*acl.BindingRule](s, w), func(b *acl.BindingRule) bool { return method == "" || strings.EqualFold(b.AuthMethod, method) })
+// bindingRules returns the binding rules of an auth method, or with "" of all.
+func bindingRules(s *acl.State, method string, w *radix.Waiter) []*acl.BindingRule {
+	return filterSlice(acl.All[*acl.BindingRule](s, w), func(b *acl.BindingRule) bool { return method == "" || strings.EqualFold(b.AuthMethod, method) })
 }
 
 func (a *API) bindingList(c *call) (any, error) {
-	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any { return bindingsOf(s, c.q.text("authmethod"), w) })
+	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any { return bindingRules(s, c.q.text("authmethod"), w) })
 }
 
 // bindingPut stores a binding rule, after trying it with an example.
 func (a *API) bindingPut(c *call) (any, error) {
 	b, s := new(acl.BindingRule), a.cfg.Store.View().ACL
-	if err := c.decode(&withFields{v: b}); err != nil {
+	if err := c.decode(&aclBody{v: b}); err != nil {
 		return nil, err
 	}
 	if old := acl.Get[*acl.BindingRule](s, c.rest, nil); old != nil {
@@ -127,13 +127,13 @@ type logins struct {
 // A verifier serves one version of an auth method, so that an update drops the cached keys.
 type verifier struct {
 	login.Method
-	of acl.Stamp
+	version acl.Stamp
 }
 
 func (l *logins) verifier(n network.Network, m *acl.AuthMethod) (login.Method, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if v, ok := l.byName[m.Name]; ok && v.of.ModifyIndex == m.ModifyIndex && bytes.Equal(v.of.Hash, m.Hash) {
+	if v, ok := l.byName[m.Name]; ok && v.version.ModifyIndex == m.ModifyIndex && bytes.Equal(v.version.Hash, m.Hash) {
 		return v, nil
 	}
 	v, err := login.New(n, m.Type, m.Config)
@@ -153,8 +153,8 @@ func (a *API) aclLogin(c *call) (any, error) {
 		AuthMethod, BearerToken string
 		Meta                    map[string]string
 	}
-	text, err := c.body(maxLoginBody)
-	if err = cmp.Or(err, unmarshal(text, &withFields{v: &body})); err != nil {
+	data, err := c.body(maxLoginBody)
+	if err = cmp.Or(err, unmarshal(data, &aclBody{v: &body})); err != nil {
 		return nil, err
 	}
 	defer a.logins.active.Add(-1)
@@ -173,31 +173,31 @@ func (a *API) aclLogin(c *call) (any, error) {
 		return nil, err
 	}
 	claims, err := verifier.Verify(c.r.Context(), strings.TrimSpace(body.BearerToken), a.cfg.Now())
-	if errors.Is(err, login.ErrRefused) {
+	if errors.Is(err, login.ErrInvalidToken) {
 		err = fmt.Errorf("%w: %w", acl.ErrDenied, err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	t, err := a.boundToken(m, verifier, claims)
+	t, err := a.newLoginToken(m, verifier, claims)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", acl.ErrDenied, err)
 	}
 	if meta, _ := json.Marshal(body.Meta); len(body.Meta) > 0 {
 		t.Description += ": " + string(meta)
 	}
-	return a.put(c, acl.OpCreate, t)
+	return a.putACLRow(c, acl.OpCreate, t)
 }
 
-// boundToken returns a new token with what the binding rules give for the claims.
-func (a *API) boundToken(m *acl.AuthMethod, verifier login.Method, claims login.Claims) (*acl.Token, error) {
+// newLoginToken returns a new token with what the binding rules give for the claims.
+func (a *API) newLoginToken(m *acl.AuthMethod, verifier login.Method, claims login.Claims) (*acl.Token, error) {
 	t := &acl.Token{AccessorID: a.newID(), SecretID: a.newID(), Description: "token created via login",
 		Local: m.TokenLocality != "global", AuthMethod: m.Name, CreateTime: a.cfg.Now()}
 	if ttl, _ := time.ParseDuration(m.MaxTokenTTL); ttl > 0 {
 		t.ExpirationTime = t.CreateTime.Add(ttl)
 	}
 	s := a.cfg.Store.View().ACL
-	for _, b := range bindingsOf(s, m.Name, nil) {
+	for _, b := range bindingRules(s, m.Name, nil) {
 		matches, err := login.Selects(verifier, b.Selector, claims)
 		if matches {
 			err = b.Bind(t, s, a.cfg.Datacenter, claims.Values)
@@ -215,12 +215,12 @@ func (a *API) boundToken(m *acl.AuthMethod, verifier login.Method, claims login.
 // aclLogout deletes the token of the request.
 func (a *API) aclLogout(c *call) (any, error) {
 	switch {
-	case c.who.Anonymous():
+	case c.caller.Anonymous():
 		return nil, fmt.Errorf("no token was given: %w", acl.ErrNotFound)
-	case c.who.Token.AuthMethod == "":
+	case c.caller.Token.AuthMethod == "":
 		return nil, fmt.Errorf("%w: only a token that a login has made can log out", acl.ErrDenied)
-	case a.changedElsewhere(c.who.Token):
-		return nil, a.toPrimary(c)
+	case a.ownedByPrimary(c.caller.Token):
+		return nil, a.forwardToPrimary(c)
 	}
-	return a.remove(c, c.who.Token)
+	return a.deleteACLRow(c, c.caller.Token)
 }

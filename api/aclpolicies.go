@@ -19,7 +19,7 @@ type listedPolicy struct {
 
 func (a *API) policyList(c *call) (any, error) {
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
-		return mapped(acl.All[*acl.Policy](s, w), func(p *acl.Policy) listedPolicy {
+		return mapSlice(acl.All[*acl.Policy](s, w), func(p *acl.Policy) listedPolicy {
 			return listedPolicy{p.ID, p.Name, p.Description, p.Datacenters, p.Stamp}
 		})
 	})
@@ -27,7 +27,7 @@ func (a *API) policyList(c *call) (any, error) {
 
 func (a *API) policyPut(c *call) (any, error) {
 	p := new(acl.Policy)
-	if err := c.decode(&withFields{p, apitypes.Fields{"Syntax": nil}}); err != nil {
+	if err := c.decode(&aclBody{p, apitypes.Fields{"Syntax": nil}}); err != nil {
 		return nil, err
 	}
 	// A newer server may read more than this one. Such a text stays out of the log.
@@ -35,13 +35,13 @@ func (a *API) policyPut(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, sentence := range slices.Compact(slices.Sorted(slices.Values(rules.Ignored))) {
-		c.warn(sentence)
+	for _, warning := range slices.Compact(slices.Sorted(slices.Values(rules.Ignored))) {
+		c.warn(warning)
 	}
 	return a.putWithID(c, p, &p.ID)
 }
 
-func roleShape(_ *call, s *acl.State, stored *acl.Role) *acl.Role {
+func withCurrentLinks(_ *call, s *acl.State, stored *acl.Role) *acl.Role {
 	r := *stored
 	r.Policies = acl.CurrentLinks[*acl.Policy](s, r.Policies)
 	return &r
@@ -50,14 +50,14 @@ func roleShape(_ *call, s *acl.State, stored *acl.Role) *acl.Role {
 func (a *API) roleList(c *call) (any, error) {
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
 		acl.All[*acl.Policy](s, w) // the answer has their names
-		roles := mapped(acl.All[*acl.Role](s, w), func(r *acl.Role) *acl.Role { return roleShape(c, s, r) })
-		return kept(roles, func(r *acl.Role) bool { return c.q.text("policy") == "" || acl.Links(r.Policies, c.q.text("policy")) })
+		roles := mapSlice(acl.All[*acl.Role](s, w), func(r *acl.Role) *acl.Role { return withCurrentLinks(c, s, r) })
+		return filterSlice(roles, func(r *acl.Role) bool { return c.q.text("policy") == "" || acl.HasLink(r.Policies, c.q.text("policy")) })
 	})
 }
 
 func (a *API) rolePut(c *call) (any, error) {
 	r := new(acl.Role)
-	if err := c.decode(&withFields{r, grantFields(&r.Grants)}); err != nil {
+	if err := c.decode(&aclBody{r, grantFields(&r.Grants)}); err != nil {
 		return nil, err
 	}
 	return a.putWithID(c, r, &r.ID)
@@ -82,7 +82,7 @@ func templateGet(c *call) (any, error) {
 // templatePreview answers the policy that a template stands for.
 func templatePreview(c *call) (any, error) {
 	var vars acl.Variables
-	if err := c.decodeAny(&withFields{v: &vars}); err != nil {
+	if err := c.decodeOptional(&aclBody{v: &vars}); err != nil {
 		return nil, err
 	}
 	t, err := acl.FindTemplate(c.rest)

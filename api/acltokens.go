@@ -26,11 +26,11 @@ var (
 // aclBootstrap answers the first token, once.
 func (a *API) aclBootstrap(c *call) (any, error) {
 	var body struct{ BootstrapSecret string }
-	if err := c.decodeAny(&withFields{v: &body}); err != nil {
+	if err := c.decodeOptional(&aclBody{v: &body}); err != nil {
 		return nil, err
 	}
 	t := acl.Management(a.newID(), cmp.Or(body.BootstrapSecret, a.newID()), "Bootstrap Token (Global Management)", a.cfg.Now())
-	if !uuidForm.MatchString(t.SecretID) {
+	if !uuidPattern.MatchString(t.SecretID) {
 		return nil, errors.New("Invalid Token: BootstrapSecret is not a valid UUID")
 	}
 	stored, err := a.cfg.Access.Bootstrap(c.r.Context(), t)
@@ -43,10 +43,10 @@ func (a *API) aclBootstrap(c *call) (any, error) {
 	}{t.SecretID, stored.(*acl.Token)}, nil
 }
 
-// lacksTokens reports whether only the primary datacenter has the global tokens.
-func (a *API) lacksTokens() bool {
-	g := a.cfg.Access
-	return g.Secondary() && !(g.CopyTokens && a.cfg.Store.View().ACL.Copy.Tokens)
+// lacksGlobalTokens reports whether only the primary datacenter has the global tokens.
+func (a *API) lacksGlobalTokens() bool {
+	guard := a.cfg.Access
+	return guard.Secondary() && !(guard.CopyTokens && a.cfg.Store.View().ACL.Copy.Tokens)
 }
 
 // liveToken returns the token with that accessor, or nil if there is none or it has expired.
@@ -57,12 +57,12 @@ func (a *API) liveToken(s *acl.State, accessor string, w *radix.Waiter) *acl.Tok
 	return nil
 }
 
-// changedElsewhere reports whether the primary datacenter must change the token, which may be nil.
-func (a *API) changedElsewhere(t *acl.Token) bool {
+// ownedByPrimary reports whether the primary datacenter must change the token, which may be nil.
+func (a *API) ownedByPrimary(t *acl.Token) bool {
 	return a.cfg.Access.Secondary() && (t == nil || !t.Local)
 }
 
-func tokenShape(s *acl.State, stored *acl.Token, withSecret bool) *acl.Token {
+func toAPIToken(s *acl.State, stored *acl.Token, withSecret bool) *acl.Token {
 	t := *stored
 	t.Policies, t.Roles = acl.CurrentLinks[*acl.Policy](s, t.Policies), acl.CurrentLinks[*acl.Role](s, t.Roles)
 	if !withSecret {
@@ -72,21 +72,21 @@ func tokenShape(s *acl.State, stored *acl.Token, withSecret bool) *acl.Token {
 }
 
 func (a *API) tokenList(c *call) (any, error) {
-	if a.lacksTokens() {
-		return nil, a.toPrimary(c)
+	if a.lacksGlobalTokens() {
+		return nil, a.forwardToPrimary(c)
 	}
 	policy, role, method, service := c.q.text("policy"), c.q.text("role"), c.q.text("authmethod"), c.q.text("servicename")
-	if len(kept([]string{policy, role, method, service}, func(s string) bool { return s != "" })) > 1 {
+	if len(filterSlice([]string{policy, role, method, service}, func(s string) bool { return s != "" })) > 1 {
 		return nil, errors.New("can only filter by one of policy, role, servicename and authmethod at a time")
 	}
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
 		acl.All[*acl.Policy](s, w) // the answer has their names
 		acl.All[*acl.Role](s, w)
-		now, secrets := a.cfg.Now(), c.seesSecrets()
-		return mapped(kept(acl.All[*acl.Token](s, w), func(t *acl.Token) bool {
-			return !t.Expired(now) && (policy == "" || acl.Links(t.Policies, policy)) && (role == "" || acl.Links(t.Roles, role)) &&
+		now, showSecrets := a.cfg.Now(), c.canReadSecrets()
+		return mapSlice(filterSlice(acl.All[*acl.Token](s, w), func(t *acl.Token) bool {
+			return !t.Expired(now) && (policy == "" || acl.HasLink(t.Policies, policy)) && (role == "" || acl.HasLink(t.Roles, role)) &&
 				(method == "" || strings.EqualFold(t.AuthMethod, method)) && (service == "" || t.HasService(service))
-		}), func(t *acl.Token) *acl.Token { return tokenShape(s, t, secrets) })
+		}), func(t *acl.Token) *acl.Token { return toAPIToken(s, t, showSecrets) })
 	})
 }
 
@@ -98,26 +98,26 @@ func (a *API) tokenGet(c *call) (any, error) {
 }
 
 func (a *API) tokenSelf(c *call) (any, error) {
-	if c.who.Token == nil {
-		return nil, access.ErrUnsure
+	if c.caller.Token == nil {
+		return nil, access.ErrUnresolved
 	}
-	if a.cfg.Access.Secondary() && a.liveToken(a.cfg.Store.View().ACL, c.who.Token.AccessorID, nil) == nil {
-		return nil, a.toPrimary(c)
+	if a.cfg.Access.Secondary() && a.liveToken(a.cfg.Store.View().ACL, c.caller.Token.AccessorID, nil) == nil {
+		return nil, a.forwardToPrimary(c)
 	}
-	return a.readToken(c, c.who.Token.AccessorID, true)
+	return a.readToken(c, c.caller.Token.AccessorID, true)
 }
 
-func (a *API) readToken(c *call, accessor string, own bool) (any, error) {
-	if a.lacksTokens() {
-		return nil, a.toPrimary(c)
+func (a *API) readToken(c *call, accessor string, isSelf bool) (any, error) {
+	if a.lacksGlobalTokens() {
+		return nil, a.forwardToPrimary(c)
 	}
 	return a.readACL(c, func(s *acl.State, w *radix.Waiter) any {
 		t := a.liveToken(s, accessor, w)
 		if t == nil {
 			return errNoToken
 		}
-		if t = tokenShape(s, t, own || c.seesSecrets()); c.q.flag("expanded") {
-			return a.expanded(c, s, t)
+		if t = toAPIToken(s, t, isSelf || c.canReadSecrets()); c.q.flag("expanded") {
+			return a.expandToken(c, s, t)
 		}
 		return t
 	})
@@ -133,26 +133,26 @@ type expandedToken struct {
 	*acl.Token
 }
 
-func (a *API) expanded(c *call, s *acl.State, t *acl.Token) expandedToken {
-	roles := mapped(t.Roles, func(l acl.Link) *acl.Role { return roleShape(c, s, acl.Get[*acl.Role](s, l.ID, nil)) })
+func (a *API) expandToken(c *call, s *acl.State, t *acl.Token) expandedToken {
+	roles := mapSlice(t.Roles, func(l acl.Link) *acl.Role { return withCurrentLinks(c, s, acl.Get[*acl.Role](s, l.ID, nil)) })
 	links := slices.Clone(t.Policies)
 	for _, r := range roles {
-		links = append(links, kept(r.Policies, func(l acl.Link) bool { return !slices.Contains(links, l) })...)
+		links = append(links, filterSlice(r.Policies, func(l acl.Link) bool { return !slices.Contains(links, l) })...)
 	}
-	policies := mapped(links, func(l acl.Link) *acl.Policy { return acl.Get[*acl.Policy](s, l.ID, nil) })
-	g := a.cfg.Access
-	return expandedToken{policies, roles, g.DefaultPolicy(), g.Trust.Down, g.Node, t}
+	policies := mapSlice(links, func(l acl.Link) *acl.Policy { return acl.Get[*acl.Policy](s, l.ID, nil) })
+	guard := a.cfg.Access
+	return expandedToken{policies, roles, guard.DefaultPolicy(), guard.Trust.Down, guard.Node, t}
 }
 
 // tokenPut creates, replaces or clones a token.
 func (a *API) tokenPut(c *call) (any, error) {
 	t, ttl := new(acl.Token), Duration(0)
-	body := &withFields{t, grantFields(&t.Grants)}
-	body.others["ExpirationTTL"], body.others["AuthMethodNamespace"], body.others["CreateTime"] = &ttl, apitypes.Absent, nil
+	body := &aclBody{t, grantFields(&t.Grants)}
+	body.extraFields["ExpirationTTL"], body.extraFields["AuthMethodNamespace"], body.extraFields["CreateTime"] = &ttl, apitypes.Absent, nil
 	accessor, clone := strings.CutSuffix(c.rest, "/clone")
 	decode := c.decode
 	if clone {
-		decode = c.decodeAny
+		decode = c.decodeOptional
 	}
 	if err := decode(body); err != nil {
 		return nil, err
@@ -163,19 +163,19 @@ func (a *API) tokenPut(c *call) (any, error) {
 	s := a.cfg.Store.View().ACL
 	old := a.liveToken(s, accessor, nil)
 	switch {
-	case a.changedElsewhere(old):
-		return nil, a.toPrimary(c)
+	case a.ownedByPrimary(old):
+		return nil, a.forwardToPrimary(c)
 	case clone && old == nil:
 		return nil, errNoToken
 	case clone && old.AuthMethod != "":
 		return nil, errors.New("Cannot clone a token created from an auth method")
 	case clone:
-		twin := tokenShape(s, old, false)
-		twin.AccessorID, twin.SecretID, twin.CreateTime = a.newID(), a.newID(), a.cfg.Now()
-		twin.Description = cmp.Or(t.Description, old.Description)
-		return a.put(c, acl.OpCreate, twin)
+		cloned := toAPIToken(s, old, false)
+		cloned.AccessorID, cloned.SecretID, cloned.CreateTime = a.newID(), a.newID(), a.cfg.Now()
+		cloned.Description = cmp.Or(t.Description, old.Description)
+		return a.putACLRow(c, acl.OpCreate, cloned)
 	}
-	switch err := takeID(c, t, &t.AccessorID); {
+	switch err := setIDFromPath(c, t, &t.AccessorID); {
 	case err != nil:
 		return nil, err
 	case old == nil: // the path is not repeated: people put the secret there
@@ -183,12 +183,12 @@ func (a *API) tokenPut(c *call) (any, error) {
 	case ttl != 0:
 		return nil, fmt.Errorf("Cannot change expiration time of %s", accessor)
 	}
-	return a.put(c, acl.OpUpdate, t)
+	return a.putACLRow(c, acl.OpUpdate, t)
 }
 
 func (a *API) tokenCreate(c *call, t *acl.Token, ttl time.Duration) (any, error) {
-	if a.changedElsewhere(t) {
-		return nil, a.toPrimary(c)
+	if a.ownedByPrimary(t) {
+		return nil, a.forwardToPrimary(c)
 	}
 	if ttl != 0 && !t.ExpirationTime.IsZero() {
 		return nil, errors.New("Token Expiration TTL and Expiration Time cannot both be set")
@@ -200,23 +200,23 @@ func (a *API) tokenCreate(c *call, t *acl.Token, ttl time.Duration) (any, error)
 	switch {
 	case a.cfg.Access.Secondary() && !a.cfg.Access.CopyTokens:
 		return nil, errNoLocalTokens
-	case !uuidForm.MatchString(t.AccessorID):
+	case !uuidPattern.MatchString(t.AccessorID):
 		return nil, errors.New("Invalid Token: AccessorID is not a valid UUID")
-	case !uuidForm.MatchString(t.SecretID):
+	case !uuidPattern.MatchString(t.SecretID):
 		return nil, errors.New("Invalid Token: SecretID is not a valid UUID")
 	case t.AuthMethod != "":
 		return nil, errors.New("AuthMethod field is disallowed outside of login")
 	case !t.ExpirationTime.IsZero() && t.ExpirationTime.Sub(t.CreateTime) < minTokenTTL:
 		return nil, fmt.Errorf("ExpirationTime cannot be less than %v in the future", minTokenTTL)
 	}
-	return a.put(c, acl.OpCreate, t)
+	return a.putACLRow(c, acl.OpCreate, t)
 }
 
 func (a *API) tokenDelete(c *call) (any, error) {
 	switch t := acl.Get[*acl.Token](a.cfg.Store.View().ACL, c.rest, nil); {
-	case a.changedElsewhere(t):
-		return nil, a.toPrimary(c)
-	case t != nil && t.AccessorID == c.who.Token.AccessorID:
+	case a.ownedByPrimary(t):
+		return nil, a.forwardToPrimary(c)
+	case t != nil && t.AccessorID == c.caller.Token.AccessorID:
 		return nil, errors.New("Deletion of the request's authorization token is not permitted")
 	}
 	return deleteRow[*acl.Token](a)(c)
@@ -229,14 +229,14 @@ func (a *API) agentToken(c *call) (any, error) {
 		return nil, Missingf("Token type is unknown: expected default, agent, dns, agent_recovery, replication or %s", access.Files)
 	}
 	var body struct{ Token string }
-	if err := c.decode(&withFields{v: &body}); err != nil {
+	if err := c.decode(&aclBody{v: &body}); err != nil {
 		return nil, err
 	}
 	secret := strings.TrimSpace(body.Token)
 	if err := access.CheckSecret(secret); err != nil {
 		return nil, Invalidf("%v", err)
 	}
-	if a.cfg.Access.Tokens.Keep == nil {
+	if a.cfg.Access.Tokens.Persist == nil {
 		c.warn("the agent forgets this token when it stops: set acl.enable_token_persistence")
 	}
 	return nil, a.cfg.Access.Tokens.Set(purpose, secret)

@@ -12,17 +12,17 @@ import (
 // answers them itself.
 func (a *API) agentRoutes() []route {
 	return []route{
-		{path: "/v1/agent/self", to: users, local: true, methods: []method{{"GET", "", agentRead, a.agentSelf}}},
-		{path: "/v1/agent/version", to: users, local: true, methods: []method{{"GET", "", nothing, a.agentVersion}}},
-		{path: "/v1/agent/metrics", to: users, local: true, methods: []method{{"GET", "format", agentRead, a.agentMetrics}}},
-		{path: "/v1/agent/metrics/stream", to: users, local: true, methods: []method{{"GET", "", agentRead, a.agentMetricsStream}}},
-		{path: "/v1/agent/members", to: users, local: true, methods: []method{{"GET", "filter segment wan", nodeRows, a.agentMembers}}},
-		{path: "/v1/agent/join/", to: users, local: true, methods: []method{{"PUT", "wan", agentWrite, a.agentJoin}}},
-		{path: "/v1/agent/leave", to: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentLeave}}},
-		{path: "/v1/agent/leave-wan", to: users, local: true, methods: []method{{"PUT", "", operatorWrite, a.agentLeaveWAN}}},
-		{path: "/v1/agent/force-leave/", to: users, local: true, deletes: true, methods: []method{{"PUT", "prune wan", operatorWrite, a.agentForceLeave}}},
-		{path: "/v1/agent/reload", to: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentReload}}},
-		{path: "/v1/agent/maintenance", to: users, local: true, methods: []method{{"PUT", "enable reason", ownNodeWrite, a.agentMaintenance}}},
+		{path: "/v1/agent/self", audience: users, local: true, methods: []method{{"GET", "", agentRead, a.agentSelf}}},
+		{path: "/v1/agent/version", audience: users, local: true, methods: []method{{"GET", "", public, a.agentVersion}}},
+		{path: "/v1/agent/metrics", audience: users, local: true, methods: []method{{"GET", "format", agentRead, a.agentMetrics}}},
+		{path: "/v1/agent/metrics/stream", audience: users, local: true, methods: []method{{"GET", "", agentRead, a.agentMetricsStream}}},
+		{path: "/v1/agent/members", audience: users, local: true, methods: []method{{"GET", "filter segment wan", perNodeRead, a.agentMembers}}},
+		{path: "/v1/agent/join/", audience: users, local: true, methods: []method{{"PUT", "wan", agentWrite, a.agentJoin}}},
+		{path: "/v1/agent/leave", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentLeave}}},
+		{path: "/v1/agent/leave-wan", audience: users, local: true, methods: []method{{"PUT", "", operatorWrite, a.agentLeaveWAN}}},
+		{path: "/v1/agent/force-leave/", audience: users, local: true, deletes: true, methods: []method{{"PUT", "prune wan", operatorWrite, a.agentForceLeave}}},
+		{path: "/v1/agent/reload", audience: users, local: true, methods: []method{{"PUT", "", agentWrite, a.agentReload}}},
+		{path: "/v1/agent/maintenance", audience: users, local: true, methods: []method{{"PUT", "enable reason", localNodeWrite, a.agentMaintenance}}},
 	}
 }
 
@@ -53,18 +53,18 @@ func (a *API) agentVersion(*call) (any, error) {
 }
 
 func (a *API) agentMembers(c *call) (any, error) {
-	keep, err := filterOf(c, memberFields)
+	keep, err := parseFilter(c, memberFields)
 	if err != nil { // clients of Consul know this error by the last words
 		return nil, Invalidf("%v (Failed to create boolean expression evaluator)", err)
 	}
 	wan := c.q.flag("wan")
-	list := kept(visible(c, a.cfg.Agent.Members(wan), func(m Member) bool {
+	list := filterSlice(filterByACL(c, a.cfg.Agent.Members(wan), func(m Member) bool {
 		if wan {
 			m.Name = strings.TrimSuffix(m.Name, "."+m.Tags["dc"])
 		}
-		return c.seesNode(m.Name)
+		return c.canReadNode(m.Name)
 	}), keep)
-	return mapped(inSegment(c, list), func(m Member) Member {
+	return mapSlice(inSegment(c, list), func(m Member) Member {
 		m.Tags = orEmptyMap(m.Tags)
 		return m
 	}), nil
@@ -93,7 +93,7 @@ func (a *API) agentForceLeave(c *call) (any, error) {
 	if c.q.flag("wan") && !strings.Contains(c.rest, ".") {
 		return nil, Invalidf("Missing datacenter: with ?wan the node is NODE.DATACENTER")
 	}
-	err := a.cfg.Agent.ForceLeave(c.withToken(), c.rest, c.q.flag("prune"))
+	err := a.cfg.Agent.ForceLeave(c.contextWithToken(), c.rest, c.q.flag("prune"))
 	if errors.Is(err, ErrAlive) { // Consul answers 200 too, and does not say that nothing was done
 		c.warn(err.Error())
 		return nil, nil
@@ -119,11 +119,11 @@ func (a *API) agentReload(c *call) (any, error) {
 	return nil, err
 }
 
-func (a *API) agentMaintenance(c *call) (any, error) { return a.maintenance(c, "") }
+func (a *API) agentMaintenance(c *call) (any, error) { return a.setMaintenance(c, "") }
 
-// maintenance switches the maintenance mode of a service on or off. "" means
+// setMaintenance switches the maintenance mode of a service on or off. "" means
 // the whole node.
-func (a *API) maintenance(c *call, service string) (any, error) {
+func (a *API) setMaintenance(c *call, service string) (any, error) {
 	if !c.q.has("enable") {
 		return nil, Invalidf("Missing value for enable: add ?enable=true or ?enable=false")
 	}
@@ -131,7 +131,7 @@ func (a *API) maintenance(c *call, service string) (any, error) {
 		return nil, err
 	}
 	reason := cmp.Or(c.q.text("reason"), defaultReason(service))
-	return nil, a.cfg.Agent.Maintenance(c.withToken(), service, c.q.flag("enable"), reason)
+	return nil, a.cfg.Agent.Maintenance(c.contextWithToken(), service, c.q.flag("enable"), reason)
 }
 
 func defaultReason(service string) string {
@@ -146,8 +146,8 @@ func defaultReason(service string) string {
 // its machine.
 func (a *API) agentLogRoutes() []route {
 	return []route{
-		{path: "/v1/agent/host", to: users, local: true, methods: []method{{"GET", "", operatorRead, a.agentHost}}},
-		{path: "/v1/agent/monitor", to: users, local: true, methods: []method{{"GET", "loglevel logjson", agentRead, a.agentMonitor}}},
+		{path: "/v1/agent/host", audience: users, local: true, methods: []method{{"GET", "", operatorRead, a.agentHost}}},
+		{path: "/v1/agent/monitor", audience: users, local: true, methods: []method{{"GET", "loglevel logjson", agentRead, a.agentMonitor}}},
 	}
 }
 

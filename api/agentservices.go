@@ -17,25 +17,25 @@ import (
 // this agent.
 func (a *API) agentServiceRoutes() []route {
 	return []route{
-		{path: "/v1/agent/services", to: users, local: true, methods: []method{{"GET", "filter", serviceRows, a.agentServices}}},
-		{path: "/v1/agent/service/", to: users, local: true, methods: []method{{"GET", "hash", ownServiceRead, a.agentService}}},
-		{path: "/v1/agent/service/register", to: users, local: true,
+		{path: "/v1/agent/services", audience: users, local: true, methods: []method{{"GET", "filter", perServiceRead, a.agentServices}}},
+		{path: "/v1/agent/service/", audience: users, local: true, methods: []method{{"GET", "hash", localServiceRead, a.agentService}}},
+		{path: "/v1/agent/service/register", audience: users, local: true,
 			methods: []method{{"PUT", "replace-existing-checks", newServiceWrite, a.agentServiceRegister}}},
-		{path: "/v1/agent/service/deregister/", to: users, local: true, deletes: true, methods: []method{{"PUT", "", ownServiceWrite, a.agentServiceDeregister}}},
-		{path: "/v1/agent/service/maintenance/", to: users, local: true,
-			methods: []method{{"PUT", "enable reason", ownServiceWrite, a.agentServiceMaintenance}}},
+		{path: "/v1/agent/service/deregister/", audience: users, local: true, deletes: true, methods: []method{{"PUT", "", localServiceWrite, a.agentServiceDeregister}}},
+		{path: "/v1/agent/service/maintenance/", audience: users, local: true,
+			methods: []method{{"PUT", "enable reason", localServiceWrite, a.agentServiceMaintenance}}},
 	}
 }
 
 // agentServices answers all services by ID.
 func (a *API) agentServices(c *call) (any, error) {
-	keep, err := filterOf(c, serviceFields)
+	keep, err := parseFilter(c, serviceFields)
 	if err != nil {
 		return nil, err
 	}
 	services := make(map[string]AgentService)
-	for _, s := range kept(visible(c, a.cfg.Agent.Services(), c.who.SeesService), keep) {
-		services[s.ID] = agentServiceShape(s, a.cfg.Datacenter)
+	for _, s := range filterSlice(filterByACL(c, a.cfg.Agent.Services(), c.caller.SeesService), keep) {
+		services[s.ID] = toAgentService(s, a.cfg.Datacenter)
 	}
 	return services, nil
 }
@@ -43,36 +43,36 @@ func (a *API) agentServices(c *call) (any, error) {
 // agentService answers one service with a hash of the answer. With ?hash it is
 // a blocking query: it waits until the hash differs from ?hash.
 func (a *API) agentService(c *call) (any, error) {
-	id, asked := c.rest, c.q.text("hash")
+	id, knownHash := c.rest, c.q.text("hash")
 	list, _ := a.cfg.Agent.WatchServices()
-	shape, err := a.agentServiceOf(list, id)
-	if asked != "" && err == nil && shape.ContentHash == asked {
-		waited := a.await(c, func() (<-chan struct{}, bool) {
+	service, err := a.findAgentService(list, id)
+	if knownHash != "" && err == nil && service.ContentHash == knownHash {
+		waitErr := a.await(c, func() (<-chan struct{}, bool) {
 			list, changed := a.cfg.Agent.WatchServices()
-			shape, err = a.agentServiceOf(list, id)
-			return changed, err != nil || shape.ContentHash != asked
+			service, err = a.findAgentService(list, id)
+			return changed, err != nil || service.ContentHash != knownHash
 		})
-		err = cmp.Or(waited, a.judge(c, nil), err)
+		err = cmp.Or(waitErr, a.checkPermission(c, nil), err)
 	}
-	if err = cmp.Or(err, c.who.Require(acl.Service.Read(shape.Service))); err != nil { // it may be newer than the router's check
+	if err = cmp.Or(err, c.caller.Require(acl.Service.Read(service.Service))); err != nil { // it may be newer than the router's check
 		return nil, err
 	}
-	c.w.Header().Set("X-Consul-Contenthash", shape.ContentHash)
-	return shape, nil
+	c.w.Header().Set("X-Consul-Contenthash", service.ContentHash)
+	return service, nil
 }
 
-// agentServiceOf returns the service with this ID, and its hash.
-func (a *API) agentServiceOf(list []*catalog.Service, id string) (AgentService, error) {
+// findAgentService returns the service with this ID, and its hash.
+func (a *API) findAgentService(list []*catalog.Service, id string) (AgentService, error) {
 	i := slices.IndexFunc(list, func(s *catalog.Service) bool { return s.ID == id })
 	if i < 0 {
 		return AgentService{}, Missingf("unknown service ID: %s. Ensure that the service ID is passed, not the service name.", id)
 	}
-	shape := agentServiceShape(list[i], a.cfg.Datacenter)
-	b, err := json.Marshal(shape)
+	service := toAgentService(list[i], a.cfg.Datacenter)
+	b, err := json.Marshal(service)
 	hash := fnv.New64a()
 	_, _ = hash.Write(b) // writing to a hash never fails
-	shape.ContentHash = fmt.Sprintf("%016x", hash.Sum64())
-	return shape, err
+	service.ContentHash = fmt.Sprintf("%016x", hash.Sum64())
+	return service, err
 }
 
 func (a *API) agentServiceRegister(c *call) (any, error) {
@@ -80,14 +80,14 @@ func (a *API) agentServiceRegister(c *call) (any, error) {
 	if err := c.decode(&def); err != nil {
 		return nil, err
 	}
-	if err := checkServiceDefinition(&def); err != nil {
+	if err := validateServiceDefinition(&def); err != nil {
 		return nil, err
 	}
-	if err := a.requireService(c, def); err != nil {
+	if err := a.authorizeService(c, def); err != nil {
 		return nil, err
 	}
-	c.warnOfMesh(def.Meta)
-	return nil, a.cfg.Agent.RegisterService(c.withToken(), def, c.q.flag("replace-existing-checks"))
+	c.warnAboutMeshFields(def.Meta)
+	return nil, a.cfg.Agent.RegisterService(c.contextWithToken(), def, c.q.flag("replace-existing-checks"))
 }
 
 func (a *API) agentServiceDeregister(c *call) (any, error) {
@@ -95,7 +95,7 @@ func (a *API) agentServiceDeregister(c *call) (any, error) {
 		return nil, Invalidf("Missing service ID: the path is /v1/agent/service/deregister/ID")
 	}
 	// An unknown ID may be that of a file that the agent cannot read. Who may write the node may delete it.
-	if err := a.requireOwn(c, "service"); err != nil && (acl.IsRefusal(err) || !c.who.May(acl.Node.Write(a.cfg.Access.Node))) {
+	if err := a.reauthorize(c, "service"); err != nil && (acl.IsForbidden(err) || !c.caller.May(acl.Node.Write(a.cfg.Access.Node))) {
 		return nil, err
 	}
 	return nil, a.cfg.Agent.DeregisterService(c.r.Context(), c.rest)
@@ -105,35 +105,35 @@ func (a *API) agentServiceMaintenance(c *call) (any, error) {
 	if c.rest == "" {
 		return nil, Invalidf("Missing service ID: the path is /v1/agent/service/maintenance/ID")
 	}
-	if err := a.requireOwn(c, "service"); err != nil {
+	if err := a.reauthorize(c, "service"); err != nil {
 		return nil, err
 	}
-	return a.maintenance(c, c.rest)
+	return a.setMaintenance(c, c.rest)
 }
 
 // agentCheckRoutes are the routes of the checks that are registered with this
 // agent.
 func (a *API) agentCheckRoutes() []route {
 	return []route{
-		{path: "/v1/agent/checks", to: users, local: true, methods: []method{{"GET", "filter", ownCheckRows, a.agentChecks}}},
-		{path: "/v1/agent/check/register", to: users, local: true, methods: []method{{"PUT", "", newCheckWrite, a.agentCheckRegister}}},
-		{path: "/v1/agent/check/deregister/", to: users, local: true, deletes: true, methods: []method{{"PUT", "", ownCheckWrite, a.agentCheckDeregister}}},
-		{path: "/v1/agent/check/pass/", to: users, local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Passing)}}},
-		{path: "/v1/agent/check/warn/", to: users, local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Warning)}}},
-		{path: "/v1/agent/check/fail/", to: users, local: true, methods: []method{{"PUT", "note", ownCheckWrite, a.agentCheckNote(catalog.Critical)}}},
-		{path: "/v1/agent/check/update/", to: users, local: true, methods: []method{{"PUT", "", ownCheckWrite, a.agentCheckUpdate}}},
+		{path: "/v1/agent/checks", audience: users, local: true, methods: []method{{"GET", "filter", perLocalCheckRead, a.agentChecks}}},
+		{path: "/v1/agent/check/register", audience: users, local: true, methods: []method{{"PUT", "", newCheckWrite, a.agentCheckRegister}}},
+		{path: "/v1/agent/check/deregister/", audience: users, local: true, deletes: true, methods: []method{{"PUT", "", localCheckWrite, a.agentCheckDeregister}}},
+		{path: "/v1/agent/check/pass/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Passing)}}},
+		{path: "/v1/agent/check/warn/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Warning)}}},
+		{path: "/v1/agent/check/fail/", audience: users, local: true, methods: []method{{"PUT", "note", localCheckWrite, a.agentCheckSetStatus(catalog.Critical)}}},
+		{path: "/v1/agent/check/update/", audience: users, local: true, methods: []method{{"PUT", "", localCheckWrite, a.agentCheckUpdate}}},
 	}
 }
 
 // agentChecks answers all checks by ID.
 func (a *API) agentChecks(c *call) (any, error) {
-	keep, err := filterOf(c, checkFields)
+	keep, err := parseFilter(c, checkFields)
 	if err != nil {
 		return nil, err
 	}
 	checks := make(map[string]Check)
-	for _, k := range kept(visible(c, a.cfg.Agent.Checks(), c.seesOwner), keep) {
-		checks[k.CheckID] = checkShape(k)
+	for _, k := range filterSlice(filterByACL(c, a.cfg.Agent.Checks(), c.canReadCheck), keep) {
+		checks[k.CheckID] = toAPICheck(k)
 	}
 	return checks, nil
 }
@@ -143,41 +143,41 @@ func (a *API) agentCheckRegister(c *call) (any, error) {
 	if err := c.decode(&def); err != nil {
 		return nil, err
 	}
-	if err := checkCheckDefinition(&def); err != nil {
+	if err := validateCheckDefinition(&def); err != nil {
 		return nil, err
 	}
-	if err := a.requireCheck(c, def); err != nil {
+	if err := a.authorizeCheck(c, def); err != nil {
 		return nil, err
 	}
-	return nil, a.cfg.Agent.RegisterCheck(c.withToken(), def)
+	return nil, a.cfg.Agent.RegisterCheck(c.contextWithToken(), def)
 }
 
 func (a *API) agentCheckDeregister(c *call) (any, error) {
-	if err := checkID(c.rest); err != nil {
+	if err := requireCheckID(c.rest); err != nil {
 		return nil, err
 	}
-	if err := a.requireOwn(c, "check"); err != nil {
+	if err := a.reauthorize(c, "check"); err != nil {
 		return nil, err
 	}
 	return nil, a.cfg.Agent.DeregisterCheck(c.r.Context(), c.rest)
 }
 
-// agentCheckNote sets a TTL check to a status. ?note becomes the check's
+// agentCheckSetStatus sets a TTL check to a status. ?note becomes the check's
 // output.
-func (a *API) agentCheckNote(status string) handler {
+func (a *API) agentCheckSetStatus(status string) handler {
 	return func(c *call) (any, error) {
-		if err := checkID(c.rest); err != nil {
+		if err := requireCheckID(c.rest); err != nil {
 			return nil, err
 		}
-		if err := a.requireOwn(c, "check"); err != nil {
+		if err := a.reauthorize(c, "check"); err != nil {
 			return nil, err
 		}
-		return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.rest, status, clip(c.q.text("note")))
+		return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.rest, status, truncateOutput(c.q.text("note")))
 	}
 }
 
 func (a *API) agentCheckUpdate(c *call) (any, error) {
-	if err := checkID(c.rest); err != nil {
+	if err := requireCheckID(c.rest); err != nil {
 		return nil, err
 	}
 	var u CheckUpdate
@@ -187,29 +187,29 @@ func (a *API) agentCheckUpdate(c *call) (any, error) {
 	if u.Status == "" {
 		return nil, Invalidf("Missing check status: expected passing, warning or critical")
 	}
-	if err := checkStatus(&u.Status); err != nil {
+	if err := normalizeStatus(&u.Status); err != nil {
 		return nil, err
 	}
-	if err := a.requireOwn(c, "check"); err != nil {
+	if err := a.reauthorize(c, "check"); err != nil {
 		return nil, err
 	}
-	return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.rest, u.Status, clip(u.Output))
+	return nil, a.cfg.Agent.UpdateTTL(c.r.Context(), c.rest, u.Status, truncateOutput(u.Output))
 }
 
-func checkID(id string) error {
+func requireCheckID(id string) error {
 	if id == "" {
 		return Invalidf("Missing check ID: it is the last part of the path")
 	}
 	return nil
 }
 
-// clip shortens an output to what the catalog accepts, and marks the cut.
-func clip(output string) string {
-	const mark = " ... (cut)"
+// truncateOutput shortens an output to what the catalog accepts, and marks the cut.
+func truncateOutput(output string) string {
+	const marker = " ... (cut)"
 	if len(output) <= catalog.MaxOutput {
 		return output
 	}
-	return strings.ToValidUTF8(output[:catalog.MaxOutput-len(mark)], "") + mark // do not keep half a character
+	return strings.ToValidUTF8(output[:catalog.MaxOutput-len(marker)], "") + marker // do not keep half a character
 }
 
 // ServiceHealth is the answer of /v1/agent/health/service: a service of this
@@ -224,8 +224,8 @@ type ServiceHealth struct {
 // service of this agent is healthy.
 func (a *API) agentHealthRoutes() []route {
 	return []route{
-		{path: "/v1/agent/health/service/id/", to: users, local: true, methods: []method{{"GET", "format", ownServiceRead, a.agentHealthByID}}},
-		{path: "/v1/agent/health/service/name/", to: users, local: true, methods: []method{{"GET", "format", serviceRead, a.agentHealthByName}}},
+		{path: "/v1/agent/health/service/id/", audience: users, local: true, methods: []method{{"GET", "format", localServiceRead, a.agentHealthByID}}},
+		{path: "/v1/agent/health/service/name/", audience: users, local: true, methods: []method{{"GET", "format", serviceRead, a.agentHealthByName}}},
 	}
 }
 
@@ -247,12 +247,12 @@ var healthStatus = []struct {
 
 func (a *API) agentHealthByID(c *call) (any, error) {
 	for _, s := range a.cfg.Agent.Services() {
-		if s.ID == c.rest && c.who.SeesService(s) {
-			h, rank := a.serviceHealth(s, c.seesOwner)
-			return c.health(rank, h)
+		if s.ID == c.rest && c.caller.SeesService(s) {
+			h, rank := a.serviceHealth(s, c.canReadCheck)
+			return c.healthResponse(rank, h)
 		}
 	}
-	return c.noHealth("unknown service ID: "+c.rest, struct {
+	return c.healthNotFound("unknown service ID: "+c.rest, struct {
 		AggregatedStatus string
 		Service, Checks  *struct{}
 	}{AggregatedStatus: catalog.Critical})
@@ -265,27 +265,27 @@ func (a *API) agentHealthByName(c *call) (any, error) {
 	worst := 0
 	for _, s := range a.cfg.Agent.Services() {
 		if s.Service == c.rest {
-			h, rank := a.serviceHealth(s, c.seesOwner)
+			h, rank := a.serviceHealth(s, c.canReadCheck)
 			list = append(list, h)
 			worst = max(worst, rank)
 		}
 	}
 	if len(list) == 0 {
-		return c.noHealth("unknown service name: "+c.rest, []ServiceHealth{})
+		return c.healthNotFound("unknown service name: "+c.rest, []ServiceHealth{})
 	}
-	return c.health(worst, list)
+	return c.healthResponse(worst, list)
 }
 
 // serviceHealth returns a service with its own checks and the node's. worst is
 // the status of the worst check, as an index of healthStatus.
-func (a *API) serviceHealth(s *catalog.Service, sees func(*catalog.Check) bool) (h ServiceHealth, worst int) {
-	checks := kept(a.cfg.Agent.Checks(), func(c *catalog.Check) bool {
+func (a *API) serviceHealth(s *catalog.Service, canRead func(*catalog.Check) bool) (h ServiceHealth, worst int) {
+	checks := filterSlice(a.cfg.Agent.Checks(), func(c *catalog.Check) bool {
 		return c.ServiceID == "" || c.ServiceID == s.ID
 	})
 	for _, c := range checks {
 		worst = max(worst, healthRank(c))
 	}
-	return ServiceHealth{healthStatus[worst].name, agentServiceShape(s, a.cfg.Datacenter), mapped(kept(checks, sees), checkShape)}, worst
+	return ServiceHealth{healthStatus[worst].name, toAgentService(s, a.cfg.Datacenter), mapSlice(filterSlice(checks, canRead), toAPICheck)}, worst
 }
 
 // healthRank returns the status of a check as an index of healthStatus.
@@ -301,20 +301,20 @@ func healthRank(c *catalog.Check) int {
 	return len(healthStatus) - 1 // treat an unknown status as the worst
 }
 
-// health answers with the HTTP status of a rank.
-func (c *call) health(rank int, value any) (any, error) {
-	return c.inFormat(healthStatus[rank].code, healthStatus[rank].name, value)
+// healthResponse answers with the HTTP status of a rank.
+func (c *call) healthResponse(rank int, value any) (any, error) {
+	return c.formatHealth(healthStatus[rank].code, healthStatus[rank].name, value)
 }
 
-// noHealth answers that there is no such service.
-func (c *call) noHealth(reason string, value any) (any, error) {
-	return c.inFormat(http.StatusNotFound, reason, value)
+// healthNotFound answers that there is no such service.
+func (c *call) healthNotFound(reason string, value any) (any, error) {
+	return c.formatHealth(http.StatusNotFound, reason, value)
 }
 
-// inFormat answers with a value, or only with the reason for the HTTP status if
+// formatHealth answers with a value, or only with the reason for the HTTP status if
 // the client asked for text. The reason is always in a header. ?format takes
 // precedence over the Accept header.
-func (c *call) inFormat(code int, reason string, value any) (any, error) {
+func (c *call) formatHealth(code int, reason string, value any) (any, error) {
 	format := c.q.text("format")
 	if format == "" && strings.HasPrefix(c.r.Header.Get("Accept"), "text/plain") {
 		format = "text"

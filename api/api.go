@@ -82,7 +82,7 @@ const DefaultMaxWaiting = 50000
 type API struct {
 	cfg     Config
 	router  router
-	meter   atomic.Pointer[meter]
+	limiter atomic.Pointer[rateLimiter]
 	waiting atomic.Int64 // how many blocking queries wait now
 	waker   waker        // wakes them
 	cache   *cache
@@ -120,27 +120,27 @@ func New(cfg Config) *API {
 	a.router = newRouter(a.statusRoutes(), a.kvRoutes(), a.sessionRoutes(), a.txnRoutes(), a.catalogRoutes(), a.overviewRoutes(), a.healthRoutes(), a.queryRoutes(),
 		a.agentRoutes(), a.agentLogRoutes(), a.eventRoutes(), a.agentServiceRoutes(), a.agentCheckRoutes(),
 		a.agentHealthRoutes(), a.operatorRoutes(), a.usageRoutes(), a.autopilotRoutes(), a.keyringRoutes(), a.coordinateRoutes(), a.snapshotRoutes(), a.aclRoutes())
-	a.cache = newCache(cfg.Context, http.HandlerFunc(a.answerUncached))
+	a.cache = newCache(cfg.Context, http.HandlerFunc(a.serveUncached))
 	return a
 }
 
 // serveTo serves one request of a caller.
-func (a *API) serveTo(caller audience, w http.ResponseWriter, r *http.Request) {
-	begun := a.cfg.Now()
-	bodyDeadline(w, r)
-	r = a.router.tidied(r)
+func (a *API) serveTo(from audience, w http.ResponseWriter, r *http.Request) {
+	start := a.cfg.Now()
+	setBodyDeadline(w, r)
+	r = a.router.cleanPath(r)
 	route, rest := a.router.find(r.URL.Path)
-	if route == nil || route.to&caller == 0 {
-		if a.cfg.Access == nil && isACL(r.URL.Path+"/") {
-			refuse(w, r, errNoACL)
+	if route == nil || route.audience&from == 0 {
+		if a.cfg.Access == nil && isACLPath(r.URL.Path+"/") {
+			writeError(w, r, errNoACL)
 			return
 		}
-		refuse(w, r, noRoute(r.URL.Path))
+		writeError(w, r, noRouteError(r.URL.Path))
 		return
 	}
-	c := &call{w: w, r: a.named(r), rest: rest, discovers: discovers(route.path), travels: route.leaves()}
+	c := &call{w: w, r: a.resolveNearAgent(r), rest: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}
 	status := a.serve(c, route)
-	route.tallies.of(r.Method).note(status, a.cfg.Now().Sub(begun), c.waited)
+	route.stats.forMethod(r.Method).record(status, a.cfg.Now().Sub(start), c.waited)
 }
 
 // serve answers a request for a route. It returns the status, or 0 if another
@@ -150,41 +150,41 @@ func (a *API) serve(c *call, route *route) (status int) {
 		c.w.Header().Set("Allow", route.allow())
 		return http.StatusOK
 	}
-	cached := a.isCached(c, route)
-	if !route.local && a.cfg.Store == nil && !cached {
+	useCache := a.usesCache(c, route)
+	if !route.local && a.cfg.Store == nil && !useCache {
 		c.forward(a.cfg.Forward)
 		return 0
 	}
-	if a.cfg.Access == nil && isACL(route.path) {
-		return refuse(c.w, c.r, errNoACL)
+	if a.cfg.Access == nil && isACLPath(route.path) {
+		return writeError(c.w, c.r, errNoACL)
 	}
 	m, ok := route.method(c.r.Method)
 	if !ok {
-		return refuse(c.w, c.r, &methodError{c.r.Method, route.allow()})
+		return writeError(c.w, c.r, &methodError{c.r.Method, route.allow()})
 	}
 	c.deletes = m.name == http.MethodDelete || m.name == http.MethodPut && route.deletes
-	value, err := a.run(c, route, m, cached)
-	var other elsewhere
-	if errors.As(err, &other) {
-		if err = a.travel(c, string(other)); err == nil {
+	value, err := a.callHandler(c, route, m, useCache)
+	var remote otherDatacenterError
+	if errors.As(err, &remote) {
+		if err = a.forwardToDatacenter(c, string(remote)); err == nil {
 			return 0
 		}
 	}
 	if err != nil {
-		return refuse(c.w, c.r, err)
+		return writeError(c.w, c.r, err)
 	}
 	if s, ok := value.(stream); ok {
-		value = a.judgedStream(c, s)
+		value = a.authorizedStream(c, s)
 	}
-	whole := false
-	defer func() { c.endCompression(whole) }()
-	status = c.answer(c.translated(value, a.cfg.Datacenter))
-	whole = true
+	complete := false
+	defer func() { c.endCompression(complete) }()
+	status = c.respond(c.translateResult(value, a.cfg.Datacenter))
+	complete = true
 	return status
 }
 
-// run checks the request's parameters and its token, and calls the method's handler.
-func (a *API) run(c *call, route *route, m method, cached bool) (any, error) {
+// callHandler checks the request's parameters and its token, and calls the method's handler.
+func (a *API) callHandler(c *call, route *route, m method, useCache bool) (any, error) {
 	var err error
 	if c.q, err = parseQuery(withoutNamespace(c.r.URL), m, c.deletes); err != nil {
 		return nil, err
@@ -192,68 +192,68 @@ func (a *API) run(c *call, route *route, m method, cached bool) (any, error) {
 	if err := checkTenant(c.r.Header); err != nil {
 		return nil, err
 	}
-	if reads(c.r.Method) && c.r.ContentLength != 0 {
+	if isRead(c.r.Method) && c.r.ContentLength != 0 {
 		// No handler needs this body. But net/http notices that a client has
 		// gone only after the body is read.
 		if _, err := c.body(maxJSON); err != nil {
 			return nil, err
 		}
 	}
-	if cached {
-		if err := a.authorize(c, route, m.need, true); err != nil {
+	if useCache {
+		if err := a.authorize(c, route, m.permission, true); err != nil {
 			return nil, err
 		}
 		return a.readCached(c)
 	}
-	if c.travels {
+	if c.forwardable {
 		if err := a.checkDatacenter(cmp.Or(c.q.text("datacenter"), c.q.text("dc"))); err != nil {
 			return nil, err
 		}
 	}
 	if !route.local {
-		if err := a.meter.Load().admit(c.r.Method, a.cfg.Now); err != nil {
+		if err := a.limiter.Load().admit(c.r.Method, a.cfg.Now); err != nil {
 			return nil, err
 		}
 	}
-	if err := a.authorize(c, route, m.need, false); err != nil {
+	if err := a.authorize(c, route, m.permission, false); err != nil {
 		return nil, err
 	}
 	if len(c.q.ignored) > 0 {
 		c.warn("parameters without effect here: " + strings.Join(c.q.ignored, ", "))
 	}
-	return m.do(c)
+	return m.handle(c)
 }
 
-// reads reports whether a method only reads.
-func reads(method string) bool { return method == http.MethodGet || method == http.MethodHead }
+// isRead reports whether a method only reads.
+func isRead(method string) bool { return method == http.MethodGet || method == http.MethodHead }
 
-// answerUncached answers a request that the cache makes to refresh an answer.
-func (a *API) answerUncached(w http.ResponseWriter, r *http.Request) {
+// serveUncached answers a request that the cache makes to refresh an answer.
+func (a *API) serveUncached(w http.ResponseWriter, r *http.Request) {
 	route, rest := a.router.find(r.URL.Path)
-	a.serve(&call{w: w, r: r, rest: rest, discovers: discovers(route.path), travels: route.leaves()}, route)
+	a.serve(&call{w: w, r: r, rest: rest, isDiscovery: isDiscoveryPath(route.path), forwardable: route.forwardable()}, route)
 }
 
 // checkTenant refuses a namespace or partition in a header. parseQuery refuses
 // those in the query string.
 func checkTenant(h http.Header) error {
 	for _, name := range []string{"X-Consul-Namespace", "X-Consul-Partition"} {
-		if v := h.Get(name); v != "" && !only.admits(v, false) {
-			return Invalidf("Invalid value %q of header %s: expected %s", v, name, expected[only])
+		if v := h.Get(name); v != "" && !defaultOnly.accepts(v, false) {
+			return Invalidf("Invalid value %q of header %s: expected %s", v, name, expected[defaultOnly])
 		}
 	}
 	return nil
 }
 
-// named replaces ?near=_agent by ?near= with this agent's name: to the server
+// resolveNearAgent replaces ?near=_agent by ?near= with this agent's name: to the server
 // that may answer, "the agent" would mean itself. A prepared query may contain
 // "near the agent", and a new session belongs to the agent's node, so these
 // requests carry the name as well.
-func (a *API) named(r *http.Request) *http.Request {
+func (a *API) resolveNearAgent(r *http.Request) *http.Request {
 	if strings.HasPrefix(r.URL.Path, queryPath) || r.URL.Path == sessionCreatePath {
-		r = a.introduced(r)
+		r = a.addOriginHeaders(r)
 	}
 	if a.cfg.Store == nil {
-		r = a.bounded(r)
+		r = a.addMaxStale(r)
 	}
 	if !strings.Contains(r.URL.RawQuery, catalog.NearAgent) {
 		return r
@@ -268,10 +268,10 @@ func (a *API) named(r *http.Request) *http.Request {
 	return r
 }
 
-// bounded adds this client agent's DiscoveryMaxStale to a request that it
+// addMaxStale adds this client agent's DiscoveryMaxStale to a request that it
 // applies to. The server that answers would use its own otherwise.
-func (a *API) bounded(r *http.Request) *http.Request {
-	if a.cfg.DiscoveryMaxStale <= 0 || !discovers(r.URL.Path) {
+func (a *API) addMaxStale(r *http.Request) *http.Request {
+	if a.cfg.DiscoveryMaxStale <= 0 || !isDiscoveryPath(r.URL.Path) {
 		return r
 	}
 	q := r.URL.Query()
@@ -289,7 +289,7 @@ func (a *API) bounded(r *http.Request) *http.Request {
 // The limits for clients that are slow, by accident or on purpose. There is no
 // limit on a whole request or answer, because a blocking query may take 10
 // minutes. Instead, each body and each answer gets its own deadline when it
-// starts (bodyTimeout, answerTimeout).
+// starts (bodyTimeout, responseTimeout).
 const (
 	headerTimeout = 10 * time.Second
 	idleTimeout   = 2 * time.Minute

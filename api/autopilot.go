@@ -7,7 +7,7 @@ import (
 	"praetor/internal/state"
 )
 
-func autopilotShape(c state.AutopilotConfig) AutopilotConfiguration {
+func toAPIAutopilotConfig(c state.AutopilotConfig) AutopilotConfiguration {
 	return AutopilotConfiguration{
 		CleanupDeadServers: c.CleanupDeadServers, LastContactThreshold: Duration(c.LastContactThreshold),
 		MaxTrailingLogs: c.MaxTrailingLogs, MinQuorum: c.MinQuorum,
@@ -17,12 +17,12 @@ func autopilotShape(c state.AutopilotConfig) AutopilotConfiguration {
 
 func (a *API) autopilotRoutes() []route {
 	return []route{
-		{path: "/v1/operator/autopilot/configuration", to: anyone, methods: []method{
+		{path: "/v1/operator/autopilot/configuration", audience: anyone, methods: []method{
 			{"GET", "", operatorRead, a.autopilotGet},
 			{"PUT", "cas", operatorWrite, a.autopilotSet},
 		}},
-		{path: "/v1/operator/autopilot/health", to: anyone, methods: []method{{"GET", "", operatorRead, a.autopilotHealth}}},
-		{path: "/v1/operator/autopilot/state", to: anyone, methods: []method{{"GET", "", operatorRead, a.autopilotState}}},
+		{path: "/v1/operator/autopilot/health", audience: anyone, methods: []method{{"GET", "", operatorRead, a.autopilotHealth}}},
+		{path: "/v1/operator/autopilot/state", audience: anyone, methods: []method{{"GET", "", operatorRead, a.autopilotState}}},
 	}
 }
 
@@ -31,23 +31,23 @@ func (a *API) autopilotGet(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	shape := autopilotShape(v.AutopilotConfig())
-	shape.CreateIndex, shape.ModifyIndex = v.Autopilot.CreateIndex, v.Autopilot.ModifyIndex
-	return shape, nil
+	resp := toAPIAutopilotConfig(v.AutopilotConfig())
+	resp.CreateIndex, resp.ModifyIndex = v.Autopilot.CreateIndex, v.Autopilot.ModifyIndex
+	return resp, nil
 }
 
 // autopilotSet replaces the configuration. As in Consul, a field that the body
 // leaves out gets its default. It answers true, or false if the condition of
 // ?cas did not hold.
 func (a *API) autopilotSet(c *call) (any, error) {
-	shape := autopilotShape(state.DefaultAutopilot)
-	if err := c.decode(&shape); err != nil {
+	body := toAPIAutopilotConfig(state.DefaultAutopilot)
+	if err := c.decode(&body); err != nil {
 		return nil, err
 	}
 	config := state.AutopilotConfig{
-		CleanupDeadServers: shape.CleanupDeadServers, LastContactThreshold: time.Duration(shape.LastContactThreshold),
-		MaxTrailingLogs: shape.MaxTrailingLogs, ServerStabilizationTime: time.Duration(shape.ServerStabilizationTime),
-		MinQuorum: shape.MinQuorum,
+		CleanupDeadServers: body.CleanupDeadServers, LastContactThreshold: time.Duration(body.LastContactThreshold),
+		MaxTrailingLogs: body.MaxTrailingLogs, ServerStabilizationTime: time.Duration(body.ServerStabilizationTime),
+		MinQuorum: body.MinQuorum,
 	}
 	if config.MaxTrailingLogs == 0 { // Consul's Go client writes every field
 		config.MaxTrailingLogs = state.DefaultAutopilot.MaxTrailingLogs
@@ -75,7 +75,7 @@ func (a *API) autopilotHealth(c *call) (any, error) {
 		out.Servers = append(out.Servers, ServerHealth{
 			ID: string(s.ID), Name: s.Name, Address: s.Address, SerfStatus: s.Gossip, Version: s.Version,
 			Leader: s.Leader, LastContact: Duration(s.LastContact), LastTerm: uint64(s.LastTerm), LastIndex: uint64(s.LastIndex),
-			Healthy: s.Healthy, Voter: s.Voter, StableSince: a.since(s.StableFor),
+			Healthy: s.Healthy, Voter: s.Voter, StableSince: a.timeAgo(s.StableFor),
 		})
 	}
 	if !out.Healthy {
@@ -106,13 +106,13 @@ func (a *API) autopilotState(c *call) (any, error) {
 		out.Servers[id] = AutopilotServer{
 			ID: id, Name: s.Name, Address: s.Address, NodeStatus: s.Gossip, Version: s.Version,
 			LastContact: Duration(s.LastContact), LastTerm: uint64(s.LastTerm), LastIndex: uint64(s.LastIndex),
-			Healthy: s.Healthy, StableSince: a.since(s.StableFor), Status: status, Meta: map[string]string{}, NodeType: "voter",
+			Healthy: s.Healthy, StableSince: a.timeAgo(s.StableFor), Status: status, Meta: map[string]string{}, NodeType: "voter",
 		}
 	}
 	return out, nil
 }
 
-// since returns the time d ago, in whole seconds.
-func (a *API) since(d time.Duration) time.Time {
+// timeAgo returns the time d ago, in whole seconds.
+func (a *API) timeAgo(d time.Duration) time.Time {
 	return a.cfg.Now().Add(-d).UTC().Truncate(time.Second)
 }

@@ -31,11 +31,11 @@ func (d discard) SetWriteDeadline(time.Time) error { return nil }
 func BenchmarkGetKey(b *testing.B) {
 	store := apitest.NewStore()
 	store.Put("app/config/name", strings.Repeat("x", 100))
-	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: onlyView{store}})
+	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: noBarrierStore{store}})
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, httptest.NewRequest("GET", "/v1/kv/app/config/name", nil))
-	answer := w.Body.Bytes()
-	bare := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(answer) })
+	body := w.Body.Bytes()
+	bare := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(body) })
 
 	for name, h := range map[string]http.Handler{"api": a, "bare": bare} {
 		b.Run(name, func(b *testing.B) {
@@ -49,11 +49,11 @@ func BenchmarkGetKey(b *testing.B) {
 	}
 }
 
-// onlyView is a store whose barrier does not remember, as it would a request
+// noBarrierStore is a store whose barrier does not remember, as it would a request
 // without end.
-type onlyView struct{ *apitest.Store }
+type noBarrierStore struct{ *apitest.Store }
 
-func (onlyView) Barrier(context.Context, state.ReadMode) error { return nil }
+func (noBarrierStore) Barrier(context.Context, state.ReadMode) error { return nil }
 
 // BenchmarkWake5000 is a write to a key that 5,000 blocking queries wait for:
 // how long it holds up the one who applies it (apply-ns), and how long until all
@@ -78,9 +78,9 @@ func BenchmarkWake5000(b *testing.B) {
 			runtime.Gosched()
 		}
 		b.StartTimer()
-		begun := time.Now()
+		applyStart := time.Now()
 		index = store.Put("a", fmt.Sprint(n+1))
-		apply += time.Since(begun)
+		apply += time.Since(applyStart)
 		done.Wait()
 	}
 	b.ReportMetric(float64(apply.Nanoseconds())/float64(b.N), "apply-ns/op")

@@ -29,8 +29,8 @@ func (a *API) operatorDatacenters(c *call) (any, error) {
 }
 
 func (a *API) acceptDatacenter(c *call) (any, error) {
-	if c.who != nil && !c.who.IsRecovery() {
-		if err := c.who.Require(acl.Operator.Write("")); err != nil {
+	if c.caller != nil && !c.caller.IsRecovery() {
+		if err := c.caller.Require(acl.Operator.Write("")); err != nil {
 			return nil, err
 		}
 	}

@@ -17,23 +17,23 @@ import (
 	"praetor/kv"
 )
 
-// watch is a blocking query that runs in the background.
-type watch struct {
+// pendingQuery is a blocking query that runs in the background.
+type pendingQuery struct {
 	*httptest.ResponseRecorder
-	done   atomic.Bool // then took is set, and the answer is whole
-	took   time.Duration
-	cancel context.CancelFunc
+	done    atomic.Bool // then took is set, and the answer is whole
+	elapsed time.Duration
+	cancel  context.CancelFunc
 }
 
-// start begins a request under a context of its own.
-func start(a *api.API, target string) *watch {
+// startQuery begins a request under a context of its own.
+func startQuery(a *api.API, target string) *pendingQuery {
 	ctx, cancel := context.WithCancel(context.Background())
-	w := &watch{ResponseRecorder: httptest.NewRecorder(), cancel: cancel}
+	w := &pendingQuery{ResponseRecorder: httptest.NewRecorder(), cancel: cancel}
 	r := httptest.NewRequest("GET", target, nil).WithContext(ctx)
-	begun := time.Now()
+	startTime := time.Now()
 	go func() {
 		a.ServeHTTP(w, r)
-		w.took = time.Since(begun)
+		w.elapsed = time.Since(startTime)
 		w.done.Store(true)
 	}()
 	return w
@@ -56,32 +56,32 @@ func put(t *testing.T, h http.Handler, path, body string) {
 	}
 }
 
-// waits fails the test if the query has been answered.
-func (w *watch) waits(t *testing.T) {
+// wantBlocked fails the test if the query has been answered.
+func (w *pendingQuery) wantBlocked(t *testing.T) {
 	t.Helper()
 	synctest.Wait()
 	if w.done.Load() {
-		t.Fatalf("answered after %v with %d %s, want it to wait", w.took, w.Code, w.Body)
+		t.Fatalf("answered after %v with %d %s, want it to wait", w.elapsed, w.Code, w.Body)
 	}
 }
 
-// answered fails the test unless the query has been answered after took, with
+// wantResponse fails the test unless the query has been answered after took, with
 // index in its header.
-func (w *watch) answered(t *testing.T, took time.Duration, index string) {
+func (w *pendingQuery) wantResponse(t *testing.T, elapsed time.Duration, index string) {
 	t.Helper()
 	synctest.Wait()
 	if !w.done.Load() {
 		t.Fatal("no answer yet")
 	}
-	if w.took != took || w.Header().Get("X-Consul-Index") != index {
+	if w.elapsed != elapsed || w.Header().Get("X-Consul-Index") != index {
 		t.Fatalf("answered after %v with index %q, want after %v with index %q",
-			w.took, w.Header().Get("X-Consul-Index"), took, index)
+			w.elapsed, w.Header().Get("X-Consul-Index"), elapsed, index)
 	}
 }
 
-// blocking runs a test with virtual time over a store that has key a at index
+// runBlockingTest runs a test with virtual time over a store that has key a at index
 // 11. When it ends, no query may still count as waiting.
-func blocking(t *testing.T, cfg api.Config, test func(t *testing.T, a *api.API, s *apitest.Store)) {
+func runBlockingTest(t *testing.T, cfg api.Config, test func(t *testing.T, a *api.API, s *apitest.Store)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := apitest.NewStore()
 		cfg.Datacenter, cfg.Store, cfg.Agent = "dc1", s, &apitest.Agent{}
@@ -92,20 +92,20 @@ func blocking(t *testing.T, cfg api.Config, test func(t *testing.T, a *api.API, 
 		s.Put("a", "x")
 		test(t, a, s)
 		synctest.Wait()
-		const none = "\nconsul_http_blocking_queries 0\n"
-		if m := get(a, "/v1/agent/metrics?format=prometheus"); !strings.Contains(m, none) {
+		const noneWaiting = "\nconsul_http_blocking_queries 0\n"
+		if m := get(a, "/v1/agent/metrics?format=prometheus"); !strings.Contains(m, noneWaiting) {
 			t.Errorf("queries still count as waiting:\n%s", m)
 		}
 	})
 }
 
-func TestBlockingQueryWakesWhenWhatItReadChanges(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		w := start(a, "/v1/kv/a?raw&index=11")
-		w.waits(t)
+func TestBlockingQueryWakesWhenKeyChanges(t *testing.T) {
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		w := startQuery(a, "/v1/kv/a?raw&index=11")
+		w.wantBlocked(t)
 		time.Sleep(time.Second)
 		s.Put("a", "y")
-		w.answered(t, time.Second, "12")
+		w.wantResponse(t, time.Second, "12")
 		if got := w.Body.String(); got != "y" {
 			t.Errorf("got %q, want the new value", got)
 		}
@@ -113,59 +113,59 @@ func TestBlockingQueryWakesWhenWhatItReadChanges(t *testing.T) {
 }
 
 func TestBlockingQueryIgnoresUnrelatedWrites(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		key, tree := start(a, "/v1/kv/a?index=11"), start(a, "/v1/kv/a?recurse&index=11")
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		key, tree := startQuery(a, "/v1/kv/a?index=11"), startQuery(a, "/v1/kv/a?recurse&index=11")
 		s.Put("b", "1")
-		key.waits(t)
-		tree.waits(t)
+		key.wantBlocked(t)
+		tree.wantBlocked(t)
 		s.Put("a/below", "1") // under the prefix, but another key
-		key.waits(t)
-		tree.answered(t, 0, "13")
+		key.wantBlocked(t)
+		tree.wantResponse(t, 0, "13")
 		key.cancel()
 	})
 }
 
 func TestBlockingQueryOnMissingKeyWakesWhenKeyIsCreated(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		w := start(a, "/v1/kv/new?raw&index=1")
-		w.waits(t)
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		w := startQuery(a, "/v1/kv/new?raw&index=1")
+		w.wantBlocked(t)
 		s.Put("new", "here")
-		w.answered(t, 0, "12")
+		w.wantResponse(t, 0, "12")
 	})
 }
 
 func TestBlockingQueryWakesOnDeletionUnderItsPrefix(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		w := start(a, "/v1/kv/?recurse&index=11")
-		w.waits(t)
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		w := startQuery(a, "/v1/kv/?recurse&index=11")
+		w.wantBlocked(t)
 		_, err := s.Write(t.Context(), state.KVCommand(kv.Command{Op: kv.OpDelete, Key: "a"}))
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.answered(t, 0, "12")
+		w.wantResponse(t, 0, "12")
 		if w.Code != http.StatusNotFound {
 			t.Errorf("got %d, want 404: nothing is left", w.Code)
 		}
 	})
 }
 
-func TestBlockingQueryWithOldIndexAnswersAtOnce(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		start(a, "/v1/kv/a?index=10").answered(t, 0, "11")
-		start(a, "/v1/kv/a?index=12").answered(t, 0, "11") // from another life of the cluster
+func TestBlockingQueryWithOldIndexReturnsImmediately(t *testing.T) {
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		startQuery(a, "/v1/kv/a?index=10").wantResponse(t, 0, "11")
+		startQuery(a, "/v1/kv/a?index=12").wantResponse(t, 0, "11") // from another life of the cluster
 	})
 }
 
-// behind is a store whose server has not heard of the newest writes. A question to
+// laggingStore is a store whose server has not heard of the newest writes. A question to
 // the leader brings it up to date.
-type behind struct {
+type laggingStore struct {
 	*apitest.Store
 	old atomic.Pointer[state.View]
 }
 
-func (s *behind) View() *state.View { return cmp.Or(s.old.Load(), s.Store.View()) }
+func (s *laggingStore) View() *state.View { return cmp.Or(s.old.Load(), s.Store.View()) }
 
-func (s *behind) Barrier(ctx context.Context, mode state.ReadMode) error {
+func (s *laggingStore) Barrier(ctx context.Context, mode state.ReadMode) error {
 	if mode == state.Stale {
 		return nil
 	}
@@ -180,23 +180,23 @@ func (s *behind) Barrier(ctx context.Context, mode state.ReadMode) error {
 // one that is a moment behind does not take it back to what it has seen already.
 func TestStaleQueryAtLaggingServerDoesNotGoBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &behind{Store: apitest.NewStore()}
+		s := &laggingStore{Store: apitest.NewStore()}
 		a := api.New(api.Config{Datacenter: "dc1", Store: s, Agent: &apitest.Agent{},
 			Jitter: func(time.Duration) time.Duration { return 0 }})
 		s.Put("a", "x")
 		s.old.Store(s.Store.View())
 		s.Put("a", "y")
-		w := start(a, "/v1/kv/a?raw&stale&index=12")
-		w.waits(t)
+		w := startQuery(a, "/v1/kv/a?raw&stale&index=12")
+		w.wantBlocked(t)
 		s.Put("a", "z")
-		w.answered(t, 0, "13")
-		start(a, "/v1/kv/a?stale&index=99").answered(t, 0, "13") // from another life of the cluster
+		w.wantResponse(t, 0, "13")
+		startQuery(a, "/v1/kv/a?stale&index=99").wantResponse(t, 0, "13") // from another life of the cluster
 
 		s.Fail = state.ErrNoLeader // nobody can tell whether it is behind
-		w = start(a, "/v1/kv/a?stale&index=14&wait=10s")
-		w.waits(t)
+		w = startQuery(a, "/v1/kv/a?stale&index=14&wait=10s")
+		w.wantBlocked(t)
 		time.Sleep(10 * time.Second)
-		w.answered(t, 10*time.Second, "13")
+		w.wantResponse(t, 10*time.Second, "13")
 	})
 }
 
@@ -212,19 +212,19 @@ func TestWaitHasLimitAndJitter(t *testing.T) {
 		{"&wait=24h", 10*time.Minute + 10*time.Minute/16},
 		{"&wait=1ns", time.Nanosecond},
 	} {
-		most := func(max time.Duration) time.Duration { return max }
-		blocking(t, api.Config{Jitter: most}, func(t *testing.T, a *api.API, s *apitest.Store) {
-			w := start(a, "/v1/kv/a?index=11"+test.query)
+		maxJitter := func(max time.Duration) time.Duration { return max }
+		runBlockingTest(t, api.Config{Jitter: maxJitter}, func(t *testing.T, a *api.API, s *apitest.Store) {
+			w := startQuery(a, "/v1/kv/a?index=11"+test.query)
 			time.Sleep(test.want)
-			w.answered(t, test.want, "11")
+			w.wantResponse(t, test.want, "11")
 		})
 	}
 }
 
 func TestBlockingQueryEndsWhenClientDisconnects(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		w := start(a, "/v1/kv/a?index=11")
-		w.waits(t)
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		w := startQuery(a, "/v1/kv/a?index=11")
+		w.wantBlocked(t)
 		w.cancel()
 		synctest.Wait()
 		if !w.done.Load() || w.Code != http.StatusInternalServerError {
@@ -233,37 +233,37 @@ func TestBlockingQueryEndsWhenClientDisconnects(t *testing.T) {
 	})
 }
 
-func TestTooManyBlockingQueriesAreRefused(t *testing.T) {
-	blocking(t, api.Config{MaxWaiting: 2}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		first, second := start(a, "/v1/kv/a?index=11"), start(a, "/v1/kv/a?index=11")
-		first.waits(t)
-		second.waits(t)
-		third := start(a, "/v1/kv/a?index=11")
+func TestTooManyBlockingQueriesAreRejected(t *testing.T) {
+	runBlockingTest(t, api.Config{MaxWaiting: 2}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		first, second := startQuery(a, "/v1/kv/a?index=11"), startQuery(a, "/v1/kv/a?index=11")
+		first.wantBlocked(t)
+		second.wantBlocked(t)
+		third := startQuery(a, "/v1/kv/a?index=11")
 		synctest.Wait()
 		if third.Code != http.StatusTooManyRequests {
 			t.Errorf("got %d, want 429", third.Code)
 		}
 		// A read that does not wait is not counted, and a place comes free.
-		start(a, "/v1/kv/a").answered(t, 0, "11")
+		startQuery(a, "/v1/kv/a").wantResponse(t, 0, "11")
 		first.cancel()
 		synctest.Wait()
-		fourth := start(a, "/v1/kv/a?index=11")
-		fourth.waits(t)
+		fourth := startQuery(a, "/v1/kv/a?index=11")
+		fourth.wantBlocked(t)
 		second.cancel()
 		fourth.cancel()
 	})
 }
 
 func TestBlockingQueryOnServiceHealthWakesOnCheck(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		register := func(body string) { put(t, a, "/v1/catalog/register", body) }
 		register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web"},"Check":{"Name":"up","ServiceID":"web","Status":"passing"}}`)
-		w := start(a, "/v1/health/service/web?passing&index=12")
-		w.waits(t)
+		w := startQuery(a, "/v1/health/service/web?passing&index=12")
+		w.wantBlocked(t)
 		register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"db"}}`)
-		w.waits(t)
+		w.wantBlocked(t)
 		register(`{"Node":"n1","Address":"10.0.0.1","Check":{"Name":"up","ServiceID":"web","Status":"critical"}}`)
-		w.answered(t, 0, "14")
+		w.wantResponse(t, 0, "14")
 		if got := w.Body.String(); got != "[]" {
 			t.Errorf("got %s, want no passing instance", got)
 		}
@@ -271,13 +271,13 @@ func TestBlockingQueryOnServiceHealthWakesOnCheck(t *testing.T) {
 }
 
 func TestBlockingQueryForChangesWakesOnChange(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		w := start(a, "/v1/kv/a?recurse&changes&index=11")
-		w.waits(t)
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		w := startQuery(a, "/v1/kv/a?recurse&changes&index=11")
+		w.wantBlocked(t)
 		s.Put("b", "1")
-		w.waits(t)
+		w.wantBlocked(t)
 		s.Put("a/new", "1")
-		w.answered(t, 0, "13")
+		w.wantResponse(t, 0, "13")
 		const want = `{"Index":13,"Since":11,"Complete":true,"Added":[{"LockIndex":0,"Key":"a/new",`
 		if got := w.Body.String(); !strings.HasPrefix(got, want) {
 			t.Errorf("got %s, want it to begin with %s", got, want)
@@ -288,114 +288,114 @@ func TestBlockingQueryForChangesWakesOnChange(t *testing.T) {
 // Nothing came of it: the answer at the end of the wait goes on from the state
 // as it is, so that the client is not left behind by what happens elsewhere.
 func TestIndexOfChangesAdvancesUnderQuietPrefix(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
-		w := start(a, "/v1/kv/a?recurse&changes&index=11&wait=1s")
-		w.waits(t)
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+		w := startQuery(a, "/v1/kv/a?recurse&changes&index=11&wait=1s")
+		w.wantBlocked(t)
 		s.Put("b", "1")
 		time.Sleep(time.Second)
-		w.answered(t, time.Second, "12")
+		w.wantResponse(t, time.Second, "12")
 	})
 }
 
-func TestBlockingQueryWithFilterWakesOnWhatFilterReads(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+func TestBlockingQueryWakesOnFilteredFields(t *testing.T) {
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		register := func(body string) { put(t, a, "/v1/catalog/register", body) }
 		register(`{"Node":"n1","Address":"10.0.0.1","NodeMeta":{"rack":"a"},"Service":{"Service":"web","Port":80},"Check":{"Name":"up"}}`)
-		names := start(a, "/v1/catalog/services?index=12")
-		byPort := start(a, "/v1/catalog/services?index=12&filter=ServicePort==81")
-		byMeta := start(a, "/v1/health/state/any?index=12&node-meta=rack:b")
+		names := startQuery(a, "/v1/catalog/services?index=12")
+		byPort := startQuery(a, "/v1/catalog/services?index=12&filter=ServicePort==81")
+		byMeta := startQuery(a, "/v1/health/state/any?index=12&node-meta=rack:b")
 		register(`{"Node":"n1","Address":"10.0.0.1","NodeMeta":{"rack":"a"},"Service":{"Service":"web","Port":81}}`)
-		names.waits(t)
-		byMeta.waits(t)
-		byPort.answered(t, 0, "13")
+		names.wantBlocked(t)
+		byMeta.wantBlocked(t)
+		byPort.wantResponse(t, 0, "13")
 		if got := byPort.Body.String(); got != `{"web":[]}` {
 			t.Errorf("got %s", got)
 		}
 		register(`{"Node":"n1","Address":"10.0.0.1","NodeMeta":{"rack":"b"}}`)
-		names.waits(t)
-		byMeta.answered(t, 0, "14")
+		names.wantBlocked(t)
+		byMeta.wantResponse(t, 0, "14")
 		names.cancel()
 	})
 }
 
 // ?hash waits until the agent's own service is another one than the client knows.
 func TestQueryWithHashBlocksUntilServiceChanges(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		const path = "/v1/agent/service/web"
 		put(t, a, "/v1/agent/service/register", `{"Name":"web","Port":80}`)
-		first := start(a, path)
+		first := startQuery(a, path)
 		synctest.Wait()
 		hash := first.Header().Get("X-Consul-ContentHash")
 		if hash == "" || !strings.Contains(first.Body.String(), hash) {
 			t.Fatalf("hash %q of %s", hash, first.Body)
 		}
-		start(a, path+"?hash=another").answered(t, 0, "")
+		startQuery(a, path+"?hash=another").wantResponse(t, 0, "")
 
-		w := start(a, path+"?hash="+hash)
-		w.waits(t)
+		w := startQuery(a, path+"?hash="+hash)
+		w.wantBlocked(t)
 		put(t, a, "/v1/agent/service/register", `{"Name":"db"}`)
-		w.waits(t)
+		w.wantBlocked(t)
 		time.Sleep(time.Second)
 		put(t, a, "/v1/agent/service/register", `{"Name":"web","Port":81}`)
-		w.answered(t, time.Second, "")
-		now := w.Header().Get("X-Consul-ContentHash")
-		if now == hash || !strings.Contains(w.Body.String(), `"Port":81`) {
-			t.Errorf("hash %s after %s: %s", now, hash, w.Body)
+		w.wantResponse(t, time.Second, "")
+		newHash := w.Header().Get("X-Consul-ContentHash")
+		if newHash == hash || !strings.Contains(w.Body.String(), `"Port":81`) {
+			t.Errorf("hash %s after %s: %s", newHash, hash, w.Body)
 		}
 
-		timed := start(a, path+"?wait=5s&hash="+now)
+		timed := startQuery(a, path+"?wait=5s&hash="+newHash)
 		time.Sleep(5 * time.Second)
-		timed.answered(t, 5*time.Second, "")
-		gone := start(a, path+"?hash="+now)
-		gone.waits(t)
+		timed.wantResponse(t, 5*time.Second, "")
+		gone := startQuery(a, path+"?hash="+newHash)
+		gone.wantBlocked(t)
 		put(t, a, "/v1/agent/service/deregister/web", "")
-		gone.answered(t, 0, "")
+		gone.wantResponse(t, 0, "")
 		if gone.Code != http.StatusNotFound {
 			t.Errorf("got %d for a service that is gone, want 404", gone.Code)
 		}
-		start(a, "/v1/agent/service/none?hash=x").answered(t, 0, "")
+		startQuery(a, "/v1/agent/service/none?hash=x").wantResponse(t, 0, "")
 	})
 }
 
 // A node can be named by its ID, or by as much of it as no other one has.
 func TestNodeServicesAreFoundByNodeID(t *testing.T) {
-	blocking(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
+	runBlockingTest(t, api.Config{}, func(t *testing.T, a *api.API, s *apitest.Store) {
 		register := func(body string) { put(t, a, "/v1/catalog/register", body) }
 		const id = "0b1c1f6e-9d5d-4d6b-8a43-1a1f0c7e5a01"
 		paths := []string{id, strings.ToUpper(id), id[:35], "0b"}
-		var found []*watch
-		ask := func(index string) {
+		var queries []*pendingQuery
+		startAll := func(index string) {
 			for _, p := range paths {
-				w := start(a, "/v1/catalog/node/"+p+"?index="+index)
-				w.waits(t)
-				found = append(found, w)
+				w := startQuery(a, "/v1/catalog/node/"+p+"?index="+index)
+				w.wantBlocked(t)
+				queries = append(queries, w)
 			}
 		}
-		answered := func(index, want string) {
+		wantAll := func(index, want string) {
 			t.Helper()
-			for i, w := range found {
-				if w.answered(t, 0, index); !strings.Contains(w.Body.String(), want) {
+			for i, w := range queries {
+				if w.wantResponse(t, 0, index); !strings.Contains(w.Body.String(), want) {
 					t.Errorf("%s: got %s, want %s in it", paths[i], w.Body, want)
 				}
 			}
-			found = nil
+			queries = nil
 		}
-		ask("11")
+		startAll("11")
 		register(`{"Node":"n0","Address":"10.0.0.1","ID":"1b1c1f6e-9d5d-4d6b-8a43-1a1f0c7e5a01"}`)
-		for _, w := range found {
-			w.waits(t)
+		for _, w := range queries {
+			w.wantBlocked(t)
 		}
 		register(`{"Node":"n1","Address":"10.0.0.1","ID":"` + id + `"}`)
-		answered("13", `"Node":"n1"`)
-		ask("13")
+		wantAll("13", `"Node":"n1"`)
+		startAll("13")
 		register(`{"Node":"n1","Address":"10.0.0.1","ID":"` + id + `","Service":{"Service":"web"}}`)
-		answered("14", `"web":{`)
+		wantAll("14", `"web":{`)
 		if got := get(a, "/v1/catalog/node-services/"+id); !strings.Contains(got, `"Service":"web"`) {
 			t.Errorf("got %s", got)
 		}
-		for _, no := range []string{"0", id + "0", "2b"} {
-			if got := get(a, "/v1/catalog/node/"+no); got != "null" {
-				t.Errorf("%s: got %s, want null", no, got)
+		for _, badID := range []string{"0", id + "0", "2b"} {
+			if got := get(a, "/v1/catalog/node/"+badID); got != "null" {
+				t.Errorf("%s: got %s, want null", badID, got)
 			}
 		}
 		register(`{"Node":"n2","Address":"10.0.0.2","ID":"0b2c1f6e-9d5d-4d6b-8a43-1a1f0c7e5a01"}`)
@@ -407,8 +407,8 @@ func TestNodeServicesAreFoundByNodeID(t *testing.T) {
 			t.Errorf("a name goes before an ID: got %s", got)
 		}
 		paths = paths[:2]
-		ask("14")
+		startAll("14")
 		put(t, a, "/v1/catalog/deregister", `{"Node":"n1"}`)
-		answered("17", "null")
+		wantAll("17", "null")
 	})
 }

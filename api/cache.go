@@ -13,12 +13,12 @@ import (
 // The limits of an agent's cache. An entry costs its bytes, a goroutine and a
 // blocking query at a server.
 const (
-	maxCached     = 1024             // entries; one more replaces the least recently used one
-	maxCachedBody = 8 << 20          // bytes of an answer; a larger one is not cached
-	cacheIdle     = 20 * time.Minute // an entry is removed this long after its last use
-	refreshWait   = time.Minute      // for the blocking query that keeps an entry fresh
-	refreshPause  = time.Second      // after a failed query; doubled each time
-	maxPause      = time.Minute
+	maxCached         = 1024             // entries; one more replaces the least recently used one
+	maxCachedBody     = 8 << 20          // bytes of an answer; a larger one is not cached
+	cacheIdle         = 20 * time.Minute // an entry is removed this long after its last use
+	refreshWait       = time.Minute      // for the blocking query that keeps an entry fresh
+	minRefreshBackoff = time.Second      // after a failed query; doubled each time
+	maxRefreshBackoff = time.Minute
 )
 
 // cache keeps answers of the servers. A blocking query in the background keeps
@@ -37,55 +37,55 @@ type cache struct {
 	ctx     context.Context // of the background queries
 	fetch   http.Handler    // answers requests without the cache
 	mu      sync.Mutex      // guards everything below, including the entries' fields
-	entries map[string]*cached
+	entries map[string]*cacheEntry
 }
 
-// cached is one entry of the cache.
-type cached struct {
-	answer  *fetched
-	used    time.Time
-	failing time.Time     // since when it could not be refreshed; zero: it is fresh
-	changed chan struct{} // closed when the answer is replaced; nil: the entry was removed
-	waiting int           // how many blocking queries wait for changed
-	stop    context.CancelFunc
+// cacheEntry is one entry of the cache.
+type cacheEntry struct {
+	resp         *bufferedResponse
+	lastUsed     time.Time
+	failingSince time.Time     // since when it could not be refreshed; zero: it is fresh
+	changed      chan struct{} // closed when the answer is replaced; nil: the entry was removed
+	waiting      int           // how many blocking queries wait for changed
+	stop         context.CancelFunc
 }
 
 func newCache(ctx context.Context, fetch http.Handler) *cache {
-	return &cache{ctx: ctx, fetch: fetch, entries: map[string]*cached{}}
+	return &cache{ctx: ctx, fetch: fetch, entries: map[string]*cacheEntry{}}
 }
 
 // get returns the entry with this key, or nil.
-func (c *cache) get(key string) *cached {
+func (c *cache) get(key string) *cacheEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[key]
 	if e != nil {
-		e.used = time.Now()
+		e.lastUsed = time.Now()
 	}
 	return e
 }
 
-// look returns an entry's answer and since when it could not be refreshed.
+// load returns an entry's answer and since when it could not be refreshed.
 // changed is closed when the answer is replaced. It is nil if the entry was
 // removed.
-func (c *cache) look(e *cached) (answer *fetched, failing time.Time, changed <-chan struct{}) {
+func (c *cache) load(e *cacheEntry) (resp *bufferedResponse, failingSince time.Time, changed <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return e.answer, e.failing, e.changed
+	return e.resp, e.failingSince, e.changed
 }
 
-// wait changes the number of blocking queries that wait on an entry. The entry
+// addWaiters changes the number of blocking queries that wait on an entry. The entry
 // is not removed while there are any.
-func (c *cache) wait(e *cached, more int) {
+func (c *cache) addWaiters(e *cacheEntry, delta int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e.waiting += more
-	e.used = time.Now()
+	e.waiting += delta
+	e.lastUsed = time.Now()
 }
 
 // put stores an answer that was just fetched, and from then on keeps it fresh.
 // It returns nil if the cache has no room.
-func (c *cache) put(key string, r *http.Request, answer *fetched) *cached {
+func (c *cache) put(key string, r *http.Request, resp *bufferedResponse) *cacheEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.entries[key]
@@ -94,23 +94,23 @@ func (c *cache) put(key string, r *http.Request, answer *fetched) *cached {
 			return nil
 		}
 		ctx, stop := context.WithCancel(c.ctx)
-		e = &cached{changed: make(chan struct{}), stop: stop}
+		e = &cacheEntry{changed: make(chan struct{}), stop: stop}
 		c.entries[key] = e
-		go c.refresh(ctx, key, e, r.Clone(ctx), answer.index)
+		go c.refresh(ctx, key, e, r.Clone(ctx), resp.index)
 	}
-	e.used = time.Now()
-	c.replace(e, answer)
+	e.lastUsed = time.Now()
+	c.replace(e, resp)
 	return e
 }
 
 // replace stores another answer in an entry. The caller holds the mutex.
-func (c *cache) replace(e *cached, answer *fetched) {
-	e.failing = time.Time{}
-	if e.answer == nil || e.answer.index != answer.index || !bytes.Equal(e.answer.body, answer.body) {
+func (c *cache) replace(e *cacheEntry, resp *bufferedResponse) {
+	e.failingSince = time.Time{}
+	if e.resp == nil || e.resp.index != resp.index || !bytes.Equal(e.resp.body, resp.body) {
 		close(e.changed)
 		e.changed = make(chan struct{})
 	}
-	e.answer = answer
+	e.resp = resp
 }
 
 // makeRoom removes the least recently used entry if the cache is full. It
@@ -122,7 +122,7 @@ func (c *cache) makeRoom() bool {
 	}
 	oldest := ""
 	for key, e := range c.entries {
-		if e.waiting == 0 && (oldest == "" || e.used.Before(c.entries[oldest].used)) {
+		if e.waiting == 0 && (oldest == "" || e.lastUsed.Before(c.entries[oldest].lastUsed)) {
 			oldest = key
 		}
 	}
@@ -144,60 +144,60 @@ func (c *cache) drop(key string) {
 }
 
 // refresh keeps an entry fresh until ctx ends or the entry is removed.
-func (c *cache) refresh(ctx context.Context, key string, e *cached, r *http.Request, index uint64) {
+func (c *cache) refresh(ctx context.Context, key string, e *cacheEntry, r *http.Request, index uint64) {
 	defer e.stop()
-	pause := refreshPause
+	backoff := minRefreshBackoff
 	for {
-		answer := c.do(ctx, past(r, index, refreshWait))
+		resp := c.do(ctx, asBlockingQuery(r, index, refreshWait))
 		if ctx.Err() != nil {
 			return
 		}
-		if !c.note(key, e, answer, index) {
+		if !c.recordRefresh(key, e, resp, index) {
 			return
 		}
-		if answer.ok() {
-			pause = refreshPause
-			if index = answer.index; index < 1 {
+		if resp.cacheable() {
+			backoff = minRefreshBackoff
+			if index = resp.index; index < 1 {
 				index = 1
 			}
 			continue
 		}
 		select {
-		case <-time.After(pause):
-			pause = min(2*pause, maxPause)
+		case <-time.After(backoff):
+			backoff = min(2*backoff, maxRefreshBackoff)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// note records the result of a background query that asked for a change after
+// recordRefresh records the result of a background query that asked for a change after
 // index. It reports whether the entry stays in the cache.
-func (c *cache) note(key string, e *cached, answer *fetched, index uint64) (stays bool) {
+func (c *cache) recordRefresh(key string, e *cacheEntry, resp *bufferedResponse, index uint64) (retained bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.entries[key] != e {
 		return false
 	}
-	if e.waiting == 0 && time.Since(e.used) > cacheIdle || answer.tooLarge || answer.status == http.StatusForbidden {
+	if e.waiting == 0 && time.Since(e.lastUsed) > cacheIdle || resp.tooLarge || resp.status == http.StatusForbidden {
 		c.drop(key)
 		return false
 	}
 	switch {
-	case !answer.ok():
-		if e.failing.IsZero() {
-			e.failing = time.Now()
+	case !resp.cacheable():
+		if e.failingSince.IsZero() {
+			e.failingSince = time.Now()
 		}
-	case answer.index >= e.answer.index || answer.index < index:
-		c.replace(e, answer) // ignore the answer if the entry has been fetched again since the query began
+	case resp.index >= e.resp.index || resp.index < index:
+		c.replace(e, resp) // ignore the answer if the entry has been fetched again since the query began
 	default:
-		e.failing = time.Time{}
+		e.failingSince = time.Time{}
 	}
 	return true
 }
 
-// past returns the request as a blocking query for a change after index.
-func past(r *http.Request, index uint64, wait time.Duration) *http.Request {
+// asBlockingQuery returns the request as a blocking query for a change after index.
+func asBlockingQuery(r *http.Request, index uint64, wait time.Duration) *http.Request {
 	r = r.Clone(r.Context())
 	q := r.URL.Query()
 	q.Set("index", strconv.FormatUint(index, 10))
@@ -207,16 +207,16 @@ func past(r *http.Request, index uint64, wait time.Duration) *http.Request {
 }
 
 // do sends a request and returns the answer.
-func (c *cache) do(ctx context.Context, r *http.Request) *fetched {
+func (c *cache) do(ctx context.Context, r *http.Request) *bufferedResponse {
 	r = r.Clone(ctx)
-	f := &fetched{header: http.Header{}}
+	f := &bufferedResponse{header: http.Header{}}
 	c.fetch.ServeHTTP(f, r)
 	f.index, _ = strconv.ParseUint(f.header.Get("X-Consul-Index"), 10, 64)
 	return f
 }
 
-// fetched is an answer in memory. It is an http.ResponseWriter.
-type fetched struct {
+// bufferedResponse is an answer in memory. It is an http.ResponseWriter.
+type bufferedResponse struct {
 	header   http.Header
 	status   int
 	body     []byte
@@ -225,10 +225,10 @@ type fetched struct {
 }
 
 // Header implements http.ResponseWriter.
-func (f *fetched) Header() http.Header { return f.header }
+func (f *bufferedResponse) Header() http.Header { return f.header }
 
 // WriteHeader implements http.ResponseWriter.
-func (f *fetched) WriteHeader(status int) {
+func (f *bufferedResponse) WriteHeader(status int) {
 	if f.status == 0 {
 		f.status = status
 	}
@@ -236,7 +236,7 @@ func (f *fetched) WriteHeader(status int) {
 
 // Write implements http.ResponseWriter. It accepts everything and keeps what
 // fits.
-func (f *fetched) Write(b []byte) (int, error) {
+func (f *bufferedResponse) Write(b []byte) (int, error) {
 	f.WriteHeader(http.StatusOK)
 	if f.tooLarge = f.tooLarge || len(f.body)+len(b) > maxCachedBody; !f.tooLarge {
 		f.body = append(f.body, b...)
@@ -244,13 +244,15 @@ func (f *fetched) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// ok reports whether the answer can be cached: it must be a success, and have
+// cacheable reports whether the answer can be cached: it must be a success, and have
 // an index to wait on for the next answer.
-func (f *fetched) ok() bool { return f.status == http.StatusOK && f.index > 0 && !f.tooLarge }
+func (f *bufferedResponse) cacheable() bool {
+	return f.status == http.StatusOK && f.index > 0 && !f.tooLarge
+}
 
 // copyHeader copies the headers that describe the answer: Consul's own and the
 // type of the body.
-func (f *fetched) copyHeader(h http.Header) {
+func (f *bufferedResponse) copyHeader(h http.Header) {
 	for name, values := range f.header {
 		if strings.HasPrefix(name, "X-Consul-") || strings.HasPrefix(name, "X-Content-") || name == "Content-Type" {
 			h[name] = values

@@ -26,15 +26,15 @@ type clientAgent struct {
 	broken   atomic.Bool
 }
 
-func cachedClient(t *testing.T, test func(c *clientAgent)) {
+func runCacheTest(t *testing.T, test func(c *clientAgent)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer synctest.Wait() // for what the cache does in the background
 		defer cancel()
-		none := func(time.Duration) time.Duration { return 0 }
+		noJitter := func(time.Duration) time.Duration { return 0 }
 		c := &clientAgent{t: t, store: apitest.NewStore()}
-		c.server = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: c.store, Jitter: none, Context: ctx})
-		c.agent = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Jitter: none, Context: ctx,
+		c.server = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: c.store, Jitter: noJitter, Context: ctx})
+		c.agent = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Jitter: noJitter, Context: ctx,
 			Forward: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				c.requests.Add(1)
 				if c.broken.Load() {
@@ -59,14 +59,14 @@ func (c *clientAgent) register(body string) {
 }
 
 // get asks the client agent, and fails the test unless the answer came so.
-func (c *clientAgent) get(target, control, cache, age string) *httptest.ResponseRecorder {
+func (c *clientAgent) get(target, cacheControl, wantCache, wantAge string) *httptest.ResponseRecorder {
 	c.t.Helper()
 	r := httptest.NewRequest("GET", target, nil)
-	r.Header.Set("Cache-Control", control)
+	r.Header.Set("Cache-Control", cacheControl)
 	w := httptest.NewRecorder()
 	c.agent.ServeHTTP(w, r)
-	if got := w.Header().Get("X-Cache") + " " + w.Header().Get("Age"); got != cache+" "+age {
-		c.t.Fatalf("%s (%s): %d, X-Cache and Age are %q, want %q\n%s", target, control, w.Code, got, cache+" "+age, w.Body)
+	if got := w.Header().Get("X-Cache") + " " + w.Header().Get("Age"); got != wantCache+" "+wantAge {
+		c.t.Fatalf("%s (%s): %d, X-Cache and Age are %q, want %q\n%s", target, cacheControl, w.Code, got, wantCache+" "+wantAge, w.Body)
 	}
 	synctest.Wait()
 	return w
@@ -74,12 +74,12 @@ func (c *clientAgent) get(target, control, cache, age string) *httptest.Response
 
 const cachedWeb = "/v1/health/service/web?cached"
 
-func TestCacheRefreshesAnswersInBackground(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
+func TestCacheRefreshesInBackground(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
 		first := c.get(cachedWeb, "", "MISS", "")
-		asked := c.requests.Load()
+		before := c.requests.Load()
 		again := c.get(cachedWeb+"&pretty=false", "", "HIT", "0")
-		if c.requests.Load() != asked {
+		if c.requests.Load() != before {
 			t.Error("a hit went to the server")
 		}
 		if first.Body.String() != again.Body.String() || first.Header().Get("X-Consul-Index") != "11" || again.Header().Get("X-Consul-Index") != "11" {
@@ -96,44 +96,44 @@ func TestCacheRefreshesAnswersInBackground(t *testing.T) {
 }
 
 func TestCacheSharesOneWatcherAtServer(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
+	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
-		asked := c.requests.Load()
-		var watches []*watch
+		before := c.requests.Load()
+		var watches []*pendingQuery
 		for range 50 {
-			watches = append(watches, start(c.agent, cachedWeb+"&index=11&wait=5m"))
+			watches = append(watches, startQuery(c.agent, cachedWeb+"&index=11&wait=5m"))
 		}
-		watches[0].waits(t)
+		watches[0].wantBlocked(t)
 		time.Sleep(time.Second)
 		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":81}}`)
 		for _, w := range watches {
-			w.answered(t, time.Second, "12")
+			w.wantResponse(t, time.Second, "12")
 		}
-		if got := c.requests.Load() - asked; got > 2 {
+		if got := c.requests.Load() - before; got > 2 {
 			t.Errorf("50 watchers cost %d requests, want the one of the cache", got)
 		}
-		timed := start(c.agent, cachedWeb+"&index=12&wait=10s")
+		timed := startQuery(c.agent, cachedWeb+"&index=12&wait=10s")
 		time.Sleep(10 * time.Second)
-		timed.answered(t, 10*time.Second, "12")
+		timed.wantResponse(t, 10*time.Second, "12")
 	})
 }
 
 // An index from another life of the cluster will not come, so its client is answered
 // at once; one that another write has brought is waited for.
-func TestCacheAsksServersAboutUnknownIndex(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
+func TestCacheForwardsQueryWithUnknownIndex(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
-		start(c.agent, cachedWeb+"&index=306&wait=8s").answered(t, 0, "11")
+		startQuery(c.agent, cachedWeb+"&index=306&wait=8s").wantResponse(t, 0, "11")
 		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"db"}}`)
-		newer := start(c.agent, cachedWeb+"&index=12&wait=8s")
-		newer.waits(t)
+		newer := startQuery(c.agent, cachedWeb+"&index=12&wait=8s")
+		newer.wantBlocked(t)
 		time.Sleep(8 * time.Second)
-		newer.answered(t, 8*time.Second, "11")
+		newer.wantResponse(t, 8*time.Second, "11")
 	})
 }
 
-func TestCachedAnswerAgesWhileServersAreUnreachable(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
+func TestCachedResponseAgesWhileServersAreUnreachable(t *testing.T) {
+	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
 		c.broken.Store(true)
 		time.Sleep(time.Minute) // the query in the background is answered, and the next one fails
@@ -162,22 +162,22 @@ func TestCachedAnswerAgesWhileServersAreUnreachable(t *testing.T) {
 }
 
 func TestCacheRemovesUnusedEntries(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
+	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		asked := c.requests.Load()
+		before := c.requests.Load()
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		if c.requests.Load() != asked {
-			t.Errorf("%d requests for what nobody has used for two hours", c.requests.Load()-asked)
+		if c.requests.Load() != before {
+			t.Errorf("%d requests for what nobody has used for two hours", c.requests.Load()-before)
 		}
 		c.get(cachedWeb, "", "MISS", "")
 	})
 }
 
 func TestCacheHasLimit(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
+	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
 		for n := range 1024 {
 			time.Sleep(time.Millisecond)
@@ -191,34 +191,34 @@ func TestCacheHasLimit(t *testing.T) {
 // What is waited on stays in the cache, however much else is asked for; and when
 // all of it is waited on, one more waits at the server.
 func TestFullCacheWakesItsWatchers(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
+	runCacheTest(t, func(c *clientAgent) {
 		c.get(cachedWeb, "", "MISS", "")
-		first := start(c.agent, cachedWeb+"&index=11")
-		first.waits(t)
+		first := startQuery(c.agent, cachedWeb+"&index=11")
+		first.wantBlocked(t)
 		nodes := func(n int) string { return "/v1/catalog/nodes?cached&filter=Node!=x" + strings.Repeat("x", n) }
 		for n := range 1024 {
 			time.Sleep(time.Millisecond)
 			c.get(nodes(n), "", "MISS", "")
 		}
 		c.register(`{"Node":"n1","Address":"10.0.0.1","Service":{"Service":"web","Port":81}}`)
-		first.answered(t, 1024*time.Millisecond, "12")
+		first.wantResponse(t, 1024*time.Millisecond, "12")
 
-		all := []*watch{start(c.agent, cachedWeb+"&index=12")}
+		all := []*pendingQuery{startQuery(c.agent, cachedWeb+"&index=12")}
 		for n := range 1024 {
-			all = append(all, start(c.agent, nodes(n)+"&index=11"))
+			all = append(all, startQuery(c.agent, nodes(n)+"&index=11"))
 			synctest.Wait()
 		}
-		all[0].waits(t)
+		all[0].wantBlocked(t)
 		c.register(`{"Node":"n2","Address":"10.0.0.2"}`)
 		for _, w := range all[1:] {
-			w.answered(t, 0, "13")
+			w.wantResponse(t, 0, "13")
 		}
 		all[0].cancel()
 	})
 }
 
 func TestOtherRequestsBypassCache(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
+	runCacheTest(t, func(c *clientAgent) {
 		c.get("/v1/kv/a?cached", "", "MISS", "")
 		c.get("/v1/kv/a?cached", "", "MISS", "")
 		c.get("/v1/health/service/web?cached=false", "", "", "")
@@ -242,18 +242,18 @@ func TestOtherRequestsBypassCache(t *testing.T) {
 
 // A server's own cache is as old as the server's state.
 func TestCacheOnServerIsAsOldAsItsState(t *testing.T) {
-	cachedClient(t, func(c *clientAgent) {
-		ask := func() http.Header {
+	runCacheTest(t, func(c *clientAgent) {
+		getHeader := func() http.Header {
 			w := httptest.NewRecorder()
 			c.server.ServeHTTP(w, httptest.NewRequest("GET", cachedWeb, nil))
 			synctest.Wait()
 			return w.Header()
 		}
-		if h := ask(); h.Get("X-Cache") != "MISS" {
+		if h := getHeader(); h.Get("X-Cache") != "MISS" {
 			t.Error(h)
 		}
 		c.store.Age = 7 * time.Second
-		if h := ask(); h.Get("X-Cache") != "HIT" || h.Get("Age") != "7" {
+		if h := getHeader(); h.Get("X-Cache") != "HIT" || h.Get("Age") != "7" {
 			t.Error(h)
 		}
 	})
@@ -261,7 +261,7 @@ func TestCacheOnServerIsAsOldAsItsState(t *testing.T) {
 
 // discovery_max_stale: what names no mode is answered by any server that is
 // current enough; what names one is not touched.
-func TestDiscoveryMaxStaleLetsAnyServerAnswer(t *testing.T) {
+func TestDiscoveryMaxStaleAllowsStaleReads(t *testing.T) {
 	for _, test := range []struct {
 		target string
 		age    time.Duration

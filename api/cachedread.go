@@ -13,20 +13,20 @@ import (
 	"praetor/internal/state"
 )
 
-// isCached reports whether a request is to be answered from the cache. This is
+// usesCache reports whether a request is to be answered from the cache. This is
 // possible for reads of the catalog and of health. Elsewhere ?cached has no
 // effect, because an answer that was never cached is always fresh enough.
-func (a *API) isCached(c *call, route *route) bool {
-	if !reads(c.r.Method) || a.cfg.NoCache || !strings.Contains(c.r.URL.RawQuery, "cached") {
+func (a *API) usesCache(c *call, route *route) bool {
+	if !isRead(c.r.Method) || a.cfg.NoCache || !strings.Contains(c.r.URL.RawQuery, "cached") {
 		return false // most requests end here, before their parameters are parsed
 	}
-	return c.discovers && !strings.HasPrefix(route.path, queryPath) && query{values: c.r.URL.Query()}.flag("cached")
+	return c.isDiscovery && !strings.HasPrefix(route.path, queryPath) && query{values: c.r.URL.Query()}.flag("cached")
 }
 
 // readCached answers from the cache. If the answer is missing, it fetches and
 // stores it. A blocking query waits on the entry, not on a server.
 func (a *API) readCached(c *call) (any, error) {
-	directives, err := cacheControl(c.r.Header.Get("Cache-Control"))
+	directives, err := parseCacheControl(c.r.Header.Get("Cache-Control"))
 	if err != nil {
 		return nil, err
 	}
@@ -37,36 +37,36 @@ func (a *API) readCached(c *call) (any, error) {
 	}
 	key, r := c.cacheKey()
 	e := a.cache.get(key)
-	hit := e != nil && directives.takes(a.age(e))
+	hit := e != nil && directives.allowsAge(a.age(e))
 	if !hit {
-		answer := a.fetch(c.r.Context(), r)
+		resp := a.fetch(c.r.Context(), r)
 		switch {
-		case answer.ok():
-			if e = a.cache.put(key, r, answer); e == nil {
-				return a.passUncached(c, r, answer)
+		case resp.cacheable():
+			if e = a.cache.put(key, r, resp); e == nil {
+				return a.bypassCache(c, r, resp)
 			}
-		case e != nil && answer.status >= http.StatusInternalServerError && a.age(e) <= directives.staleIfError:
+		case e != nil && resp.status >= http.StatusInternalServerError && a.age(e) <= directives.staleIfError:
 			hit = true
-		case answer.tooLarge:
+		case resp.tooLarge:
 			return nil, tooLargef("The answer is larger than %d bytes, which is the most that is cached: ask without ?cached", maxCachedBody)
 		default:
-			return passed{answer}, nil
+			return relayedResponse{resp}, nil
 		}
 	}
-	answer, _, _ := a.cache.look(e)
-	asked := c.q.number("index")
-	if asked > answer.index {
-		return a.passUncached(c, r, answer) // only the servers know whether this index will ever exist
+	resp, _, _ := a.cache.load(e)
+	minIndex := c.q.number("index")
+	if minIndex > resp.index {
+		return a.bypassCache(c, r, resp) // only the servers know whether this index will ever exist
 	}
-	if asked == answer.index {
-		a.cache.wait(e, +1)
-		defer a.cache.wait(e, -1)
+	if minIndex == resp.index {
+		a.cache.addWaiters(e, +1)
+		defer a.cache.addWaiters(e, -1)
 		err = a.await(c, func() (<-chan struct{}, bool) {
 			var changed <-chan struct{}
-			answer, _, changed = a.cache.look(e)
-			return changed, answer.index > asked || changed == nil
+			resp, _, changed = a.cache.load(e)
+			return changed, resp.index > minIndex || changed == nil
 		})
-		if err = cmp.Or(err, a.judge(c, nil)); err != nil {
+		if err = cmp.Or(err, a.checkPermission(c, nil)); err != nil {
 			return nil, err
 		}
 	}
@@ -75,24 +75,24 @@ func (a *API) readCached(c *call) (any, error) {
 		h.Set("X-Cache", "HIT")
 		h.Set("Age", strconv.FormatInt(int64(a.age(e)/time.Second), 10))
 	}
-	return passed{answer}, nil
+	return relayedResponse{resp}, nil
 }
 
-// passUncached answers a request without the cache. A blocking query then waits
+// bypassCache answers a request without the cache. A blocking query then waits
 // at a server, but at most as long as the cache's own queries do.
-func (a *API) passUncached(c *call, r *http.Request, answer *fetched) (any, error) {
-	if asked := c.q.number("index"); asked > 0 && answer.index <= asked {
+func (a *API) bypassCache(c *call, r *http.Request, resp *bufferedResponse) (any, error) {
+	if minIndex := c.q.number("index"); minIndex > 0 && resp.index <= minIndex {
 		c.waited = true
-		answer = a.fetch(c.r.Context(), past(r, asked, min(cmp.Or(c.q.duration("wait"), refreshWait), refreshWait)))
+		resp = a.fetch(c.r.Context(), asBlockingQuery(r, minIndex, min(cmp.Or(c.q.duration("wait"), refreshWait), refreshWait)))
 	}
-	return passed{answer}, nil
+	return relayedResponse{resp}, nil
 }
 
-// passed is an answer that was made elsewhere.
-type passed struct{ *fetched }
+// relayedResponse is an answer that was made elsewhere.
+type relayedResponse struct{ *bufferedResponse }
 
 // send writes the answer, indented for ?pretty.
-func (p passed) send(c *call) int {
+func (p relayedResponse) send(c *call) int {
 	h := c.w.Header()
 	p.copyHeader(h)
 	if h.Get("X-Cache") == "" {
@@ -100,9 +100,9 @@ func (p passed) send(c *call) int {
 	}
 	body := p.body
 	if c.q.flag("pretty") && h.Get("Content-Type") == "application/json" {
-		body = indented(body)
+		body = indentJSON(body)
 	}
-	c.begin(p.status, len(body))
+	c.writeHeader(p.status, len(body))
 	c.write(body)
 	return p.status
 }
@@ -110,20 +110,20 @@ func (p passed) send(c *call) int {
 // fetch sends a request without using the cache. It does not use the request's
 // own context: that belongs to an HTTP server, where a proxy panics when its
 // client disconnects. The context here just ends.
-func (a *API) fetch(ctx context.Context, r *http.Request) *fetched {
-	own, cancel := context.WithCancel(a.cache.ctx)
+func (a *API) fetch(ctx context.Context, r *http.Request) *bufferedResponse {
+	fetchCtx, cancel := context.WithCancel(a.cache.ctx)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	return a.cache.do(own, r)
+	return a.cache.do(fetchCtx, r)
 }
 
 // age returns how old an entry's answer is: for how long it could not be
 // refreshed or, on a server, how long ago the server's state was current.
-func (a *API) age(e *cached) time.Duration {
-	_, failing, _ := a.cache.look(e)
+func (a *API) age(e *cacheEntry) time.Duration {
+	_, failingSince, _ := a.cache.load(e)
 	var age time.Duration
-	if !failing.IsZero() {
-		age = time.Since(failing)
+	if !failingSince.IsZero() {
+		age = time.Since(failingSince)
 	}
 	if a.cfg.Store != nil {
 		_, contact := a.cfg.Store.Contact()
@@ -137,8 +137,8 @@ func (a *API) age(e *cached) time.Duration {
 // key.
 func (c *call) cacheKey() (key string, r *http.Request) {
 	q := c.r.URL.Query()
-	for _, own := range []string{"cached", "index", "wait", "pretty"} {
-		q.Del(own)
+	for _, param := range []string{"cached", "index", "wait", "pretty"} {
+		q.Del(param)
 	}
 	url := *c.r.URL
 	url.RawQuery = q.Encode()
@@ -151,9 +151,9 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 			key += "\n" + name + ": " + strings.Join(values, ", ")
 		}
 	}
-	if c.who != nil { // with other rules it is another answer
+	if c.caller != nil { // with other rules it is another answer
 		rules := sha256.New()
-		for _, s := range c.who.Rules {
+		for _, s := range c.caller.Rules {
 			fmt.Fprintln(rules, s.Text)
 		}
 		key += "\n" + string(rules.Sum(nil))
@@ -164,24 +164,24 @@ func (c *call) cacheKey() (key string, r *http.Request) {
 // directives are the contents of a request's Cache-Control header.
 type directives struct {
 	maxAge       time.Duration // an older answer must be fetched again; -1: every answer must be
-	bounded      bool          // maxAge was given
+	hasMaxAge    bool          // maxAge was given
 	staleIfError time.Duration // if fetching fails, an answer up to this age is good enough; -1: none is
 }
 
-// takes reports whether an answer of this age can be used without fetching it
+// allowsAge reports whether an answer of this age can be used without fetching it
 // again.
-func (d directives) takes(age time.Duration) bool { return !d.bounded || age <= d.maxAge }
+func (d directives) allowsAge(age time.Duration) bool { return !d.hasMaxAge || age <= d.maxAge }
 
-// cacheControl parses a Cache-Control header. Directives are separated by
+// parseCacheControl parses a Cache-Control header. Directives are separated by
 // commas or, as in Consul's documentation, by spaces. Directives that Consul
 // does not know are ignored.
-func cacheControl(header string) (directives, error) {
+func parseCacheControl(header string) (directives, error) {
 	d := directives{staleIfError: -1}
 	for _, word := range strings.FieldsFunc(header, func(r rune) bool { return r == ',' || r == ' ' }) {
 		name, value, _ := strings.Cut(word, "=")
 		switch name = strings.ToLower(name); name {
 		case "must-revalidate":
-			d.bounded, d.maxAge = true, -1
+			d.hasMaxAge, d.maxAge = true, -1
 		case "max-age", "stale-if-error":
 			seconds, err := strconv.ParseUint(value, 10, 31)
 			if err != nil {
@@ -192,9 +192,9 @@ func cacheControl(header string) (directives, error) {
 			case name == "stale-if-error":
 				d.staleIfError = age
 			case seconds == 0:
-				d.bounded, d.maxAge = true, -1
-			case !d.bounded:
-				d.bounded, d.maxAge = true, age
+				d.hasMaxAge, d.maxAge = true, -1
+			case !d.hasMaxAge:
+				d.hasMaxAge, d.maxAge = true, age
 			}
 		}
 	}

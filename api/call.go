@@ -24,22 +24,22 @@ type call struct {
 	rest string // the path after the route's prefix
 	q    query
 
-	discovers bool   // the route is about nodes, services and checks
-	deletes   bool   // the request deletes something, and must be exact
-	travels   bool   // if ?dc= names another datacenter, that one answers
-	taken     []byte // the body, once it was read
+	isDiscovery bool   // the route is about nodes, services and checks
+	deletes     bool   // the request deletes something, and must be exact
+	forwardable bool   // if ?dc= names another datacenter, that one answers
+	bodyBytes   []byte // the body, once it was read
 
 	waited bool // the request was asked to wait, so its duration says nothing about our speed
 
-	pieces pieces       // what was sent of a long answer so far
+	chunks chunkWriter  // what was sent of a long answer so far
 	gzip   *gzip.Writer // compresses the answer; or nil
 
 	mode state.ReadMode // in which a read is answered
 
-	need      *need       // nil if no token is checked
-	who       *acl.Caller // nil if no token is checked
-	local     bool        // the agent itself answers
-	confirmed bool        // a barrier of the default mode has passed
+	permission    *permission // nil if no token is checked
+	caller        *acl.Caller // nil if no token is checked
+	local         bool        // the agent itself answers
+	passedBarrier bool        // a barrier of the default mode has passed
 }
 
 // The values that are not answered as JSON.
@@ -68,9 +68,9 @@ type (
 
 // How long a client may take to send a body or to receive an answer.
 const (
-	bodyTimeout   = 30 * time.Second
-	answerTimeout = 5 * time.Minute
-	streamTimeout = 30 * time.Second // for each line of a stream
+	bodyTimeout     = 30 * time.Second
+	responseTimeout = 5 * time.Minute
+	streamTimeout   = 30 * time.Second // for each line of a stream
 )
 
 // maxWarnings limits the headers of an answer to a request with many slips.
@@ -80,27 +80,27 @@ const maxWarnings = 4
 // header, because the body must be the same as Consul's.
 func (c *call) warn(text string) {
 	warning := warningHeader(text)
-	if said := c.w.Header().Values("Warning"); len(said) < maxWarnings && !slices.Contains(said, warning) {
+	if existing := c.w.Header().Values("Warning"); len(existing) < maxWarnings && !slices.Contains(existing, warning) {
 		c.w.Header().Add("Warning", warning)
 	}
 }
 
 func warningHeader(text string) string { return "299 praetor " + strconv.QuoteToASCII(text) }
 
-// answer writes the value that a handler returned, and returns the status. nil
+// respond writes the value that a handler returned, and returns the status. nil
 // becomes an empty body.
-func (c *call) answer(value any) int {
+func (c *call) respond(value any) int {
 	h := c.w.Header()
 	status, body := http.StatusOK, []byte(nil)
-	if g, ok := value.(withStatus); ok {
-		status, value = g.status, g.value
+	if wrapped, ok := value.(withStatus); ok {
+		status, value = wrapped.status, wrapped.value
 	}
 	switch v := value.(type) {
 	case download:
 		return c.sendDownload(v)
 	case stream:
 		return c.sendStream(v)
-	case passed:
+	case relayedResponse:
 		return v.send(c)
 	case nil:
 	case missing:
@@ -119,20 +119,20 @@ func (c *call) answer(value any) int {
 	default:
 		return c.encode(status, v)
 	}
-	c.begin(status, len(body))
+	c.writeHeader(status, len(body))
 	c.write(body)
 	return status
 }
 
-// begin sends the status and the headers of an answer. A negative length means
+// writeHeader sends the status and the headers of an answer. A negative length means
 // that the length is not known yet.
-func (c *call) begin(status, length int) {
-	if !c.compress(length) && length >= 0 {
+func (c *call) writeHeader(status, length int) {
+	if !c.startCompression(length) && length >= 0 {
 		c.w.Header().Set("Content-Length", strconv.Itoa(length))
 	}
 	// Some ResponseWriters have no connection below them. Then there is nothing
 	// to limit.
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(answerTimeout))
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
 	c.w.WriteHeader(status)
 }
 
@@ -151,7 +151,7 @@ func (c *call) write(body []byte) {
 // sendDownload answers with a download.
 func (c *call) sendDownload(write download) int {
 	c.w.Header().Set("Content-Type", "application/octet-stream")
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(answerTimeout))
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(responseTimeout))
 	if c.r.Method == http.MethodHead {
 		return http.StatusOK
 	}
@@ -181,20 +181,20 @@ func (c *call) sendStream(run stream) int {
 	return http.StatusOK
 }
 
-// refuse answers with the text and status of an error, even while the body is still
+// writeError answers with the text and status of an error, even while the body is still
 // arriving, and returns the status.
-func refuse(w http.ResponseWriter, r *http.Request, err error) int {
+func writeError(w http.ResponseWriter, r *http.Request, err error) int {
 	status := statusOf(err)
 	var m *methodError
 	if errors.As(err, &m) {
 		status = http.StatusMethodNotAllowed
 		w.Header().Set("Allow", m.allow)
 	}
-	text := err.Error()
+	msg := err.Error()
 	if errors.Is(err, context.Canceled) { // the agent stops: if the client had cancelled, nobody would read this
-		text = stopping
+		msg = stoppingMessage
 	}
-	early.Reject(w, r, shorten(redact.Text(text)), status)
+	early.Reject(w, r, elideLongWords(redact.Text(msg)), status)
 	return status
 }
 
@@ -237,7 +237,7 @@ func (c *call) body(limit int64) ([]byte, error) {
 	var b []byte
 	var err error
 	if length >= 0 {
-		b, err = wire.ReadPromised(c.r.Body, nil, int(length))
+		b, err = wire.ReadIncremental(c.r.Body, nil, int(length))
 	} else {
 		b, err = io.ReadAll(io.LimitReader(c.r.Body, limit+1))
 	}
@@ -247,15 +247,15 @@ func (c *call) body(limit int64) ([]byte, error) {
 	case err != nil:
 		return nil, Invalidf("Failed to read the request's body: %v", err)
 	}
-	c.taken = b
+	c.bodyBytes = b
 	return b, nil
 }
 
-// bodyDeadline limits the time to read a request's body. The deadline also
+// setBodyDeadline limits the time to read a request's body. The deadline also
 // applies to a body that the handler does not read: net/http reads it after the
 // answer, to keep the connection. Once a body has been read whole, net/http
 // removes the deadline.
-func bodyDeadline(w http.ResponseWriter, r *http.Request) {
+func setBodyDeadline(w http.ResponseWriter, r *http.Request) {
 	if r.ContentLength == 0 {
 		return
 	}

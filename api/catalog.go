@@ -14,14 +14,14 @@ import (
 // matter to them.
 func (a *API) catalogRoutes() []route {
 	return []route{
-		{path: "/v1/catalog/register", to: anyone, methods: []method{{"PUT", "", registerWrite, a.catalogRegister}}},
-		{path: "/v1/catalog/deregister", to: anyone, deletes: true, methods: []method{{"PUT", "", deregisterWrite, a.catalogDeregister}}},
-		{path: "/v1/catalog/datacenters", to: users | agents, global: true, methods: []method{{"GET", "", nothing, a.catalogDatacenters}}},
-		{path: "/v1/catalog/nodes", to: anyone, methods: []method{{"GET", "filter near node-meta", nodeRows, a.catalogNodes}}},
-		{path: "/v1/catalog/services", to: anyone, methods: []method{{"GET", "filter node-meta", serviceRows, a.catalogServices}}},
-		{path: "/v1/catalog/service/", to: anyone, methods: []method{{"GET", "filter merge-central-config near node-meta tag", instanceRows, a.catalogService}}},
-		{path: "/v1/catalog/node/", to: anyone, methods: []method{{"GET", "filter", instanceRows, a.catalogNode}}},
-		{path: "/v1/catalog/node-services/", to: anyone, methods: []method{{"GET", "filter merge-central-config", instanceRows, a.catalogNodeServices}}},
+		{path: "/v1/catalog/register", audience: anyone, methods: []method{{"PUT", "", registerWrite, a.catalogRegister}}},
+		{path: "/v1/catalog/deregister", audience: anyone, deletes: true, methods: []method{{"PUT", "", deregisterWrite, a.catalogDeregister}}},
+		{path: "/v1/catalog/datacenters", audience: users | agents, global: true, methods: []method{{"GET", "", public, a.catalogDatacenters}}},
+		{path: "/v1/catalog/nodes", audience: anyone, methods: []method{{"GET", "filter near node-meta", perNodeRead, a.catalogNodes}}},
+		{path: "/v1/catalog/services", audience: anyone, methods: []method{{"GET", "filter node-meta", perServiceRead, a.catalogServices}}},
+		{path: "/v1/catalog/service/", audience: anyone, methods: []method{{"GET", "filter merge-central-config near node-meta tag", perInstanceRead, a.catalogService}}},
+		{path: "/v1/catalog/node/", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.catalogNode}}},
+		{path: "/v1/catalog/node-services/", audience: anyone, methods: []method{{"GET", "filter merge-central-config", perInstanceRead, a.catalogNodeServices}}},
 	}
 }
 
@@ -36,28 +36,28 @@ func (a *API) catalogRegister(c *call) (any, error) {
 	if err := a.checkDatacenter(body.Datacenter); err != nil {
 		return nil, err
 	}
-	reg, err := registrationOf(&body, a.cfg.Datacenter, c.warn)
+	reg, err := toRegistration(&body, a.cfg.Datacenter, c.warn)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.who.RequireRegister(a.cfg.Store.View().Catalog, reg); err != nil {
+	if err := c.caller.RequireRegister(a.cfg.Store.View().Catalog, reg); err != nil {
 		return nil, err
 	}
 	if reg.Service != nil {
-		c.warnOfMesh(reg.Service.Meta)
+		c.warnAboutMeshFields(reg.Service.Meta)
 	}
 	if reg.Service != nil || len(reg.Checks) > 0 {
-		a.warnOfOwner(c, reg.Node.Node, "what is registered here and not there it removes")
+		a.warnIfAgentOwned(c, reg.Node.Node, "what is registered here and not there it removes")
 	}
 	return boolOrError(a.write(c, state.RegisterCommand(reg)))
 }
 
-// warnOfOwner adds a warning if an agent owns the node's entries, because that
+// warnIfAgentOwned adds a warning if an agent owns the node's entries, because that
 // agent will undo the write. Clients have often wondered why (Consul's issues
 // 1188, 3703, 7513).
-func (a *API) warnOfOwner(c *call, node, will string) {
+func (a *API) warnIfAgentOwned(c *call, node, consequence string) {
 	if h := a.cfg.Store.View().Catalog.Check(node, catalog.SerfHealth); h != nil && h.Status == catalog.Passing {
-		c.warn("the agent on node " + node + " owns its services and checks: " + will + "; write to that agent, under /v1/agent/")
+		c.warn("the agent on node " + node + " owns its services and checks: " + consequence + "; write to that agent, under /v1/agent/")
 	}
 }
 
@@ -75,45 +75,45 @@ func (a *API) catalogDeregister(c *call) (any, error) {
 		return nil, Invalidf("Must provide node: the field Node is missing or empty")
 	}
 	d := catalog.Deregistration{Node: body.Node, ServiceID: body.ServiceID, CheckID: body.CheckID}
-	if err := c.who.RequireDeregister(a.cfg.Store.View().Catalog, d); err != nil {
+	if err := c.caller.RequireDeregister(a.cfg.Store.View().Catalog, d); err != nil {
 		return nil, err
 	}
-	a.warnOfOwner(c, body.Node, "what is removed here and not there it registers again")
+	a.warnIfAgentOwned(c, body.Node, "what is removed here and not there it registers again")
 	return boolOrError(a.write(c, state.DeregisterCommand(d)))
 }
 
 func (a *API) catalogNodes(c *call) (any, error) {
-	keep, err := filterOf(c, nodeFields)
+	keep, err := parseFilter(c, nodeFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		nodes, index := v.Catalog.Nodes(w)
-		nodes = kept(visible(c, nodes, c.who.SeesNode), func(n *catalog.Node) bool { return c.q.matchesMeta(n) && keep(n) })
+		nodes = filterSlice(filterByACL(c, nodes, c.caller.SeesNode), func(n *catalog.Node) bool { return c.q.matchesMeta(n) && keep(n) })
 		nodes = sortNear(c, v, nodes, func(n *catalog.Node) string { return n.Node })
-		return mapped(nodes, nodeShape), index
+		return mapSlice(nodes, toAPINode), index
 	})
 }
 
 // catalogServices answers the names of all services with their tags. With
 // ?filter or ?node-meta, only the matching instances count.
 func (a *API) catalogServices(c *call) (any, error) {
-	keep, err := filterOf(c, catalogServiceFields)
+	keep, err := parseFilter(c, catalogServiceFields)
 	if err != nil {
 		return nil, err
 	}
 	if c.q.has("filter") || c.q.has("node-meta") {
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			list, index := v.Catalog.AllInstances(w)
-			list = visible(c, list, c.who.SeesInstance) // a filter can ask about the node
-			return tagsByName(kept(list, func(i catalog.Instance) bool { return c.q.matchesMeta(i.Node) && keep(catalogServiceShape(i)) })), index
+			list = filterByACL(c, list, c.caller.SeesInstance) // a filter can ask about the node
+			return tagsByName(filterSlice(list, func(i catalog.Instance) bool { return c.q.matchesMeta(i.Node) && keep(toCatalogService(i)) })), index
 		})
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		services, index := v.Catalog.Services(w)
 		names := make(map[string][]string, len(services))
 		for name, tags := range services {
-			if c.shows(c.who.May(acl.Service.Read(name))) {
+			if c.recordFiltered(c.caller.May(acl.Service.Read(name))) {
 				names[name] = orEmpty(tags)
 			}
 		}
@@ -139,14 +139,14 @@ func (a *API) catalogService(c *call) (any, error) {
 	if c.rest == "" {
 		return nil, Invalidf("Missing service name: the path is /v1/catalog/service/NAME")
 	}
-	keep, err := filterOf(c, catalogServiceFields)
+	keep, err := parseFilter(c, catalogServiceFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		list, index := v.Catalog.Instances(c.rest, w)
-		list = sortNear(c, v, kept(visible(c, list, c.who.SeesInstance), c.q.selects), instanceNode)
-		return kept(mapped(list, catalogServiceShape), keep), index
+		list = sortNear(c, v, filterSlice(filterByACL(c, list, c.caller.SeesInstance), c.q.matchesInstance), instanceNode)
+		return filterSlice(mapSlice(list, toCatalogService), keep), index
 	})
 }
 
@@ -175,39 +175,39 @@ func (a *API) catalogNodeServices(c *call) (any, error) {
 // services that pass ?filter. The path may have the node's name, its ID or the
 // beginning of its ID. shape turns both into the answer. Its node is nil if no
 // node was found.
-func (a *API) readNode(c *call, shape func(*Node, []Service) any) (any, error) {
+func (a *API) readNode(c *call, build func(*Node, []Service) any) (any, error) {
 	if c.rest == "" {
 		return nil, Invalidf("Missing node name: it is the last part of the path")
 	}
-	keep, err := filterOf(c, serviceFields)
+	keep, err := parseFilter(c, serviceFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		node, services, index := v.Catalog.NodeServices(c.rest, w)
 		if node == nil {
-			byID, at := v.Catalog.NodeByIDPrefix(c.rest, w)
-			if index = max(index, at); byID == nil {
-				return shape(nil, []Service{}), index
+			byID, lookupIndex := v.Catalog.NodeByIDPrefix(c.rest, w)
+			if index = max(index, lookupIndex); byID == nil {
+				return build(nil, []Service{}), index
 			}
-			node, services, at = v.Catalog.NodeServices(byID.Node, w)
-			index = max(index, at)
+			node, services, lookupIndex = v.Catalog.NodeServices(byID.Node, w)
+			index = max(index, lookupIndex)
 		}
-		if !c.shows(c.who.SeesNode(node)) {
-			return shape(nil, []Service{}), index
+		if !c.recordFiltered(c.caller.SeesNode(node)) {
+			return build(nil, []Service{}), index
 		}
-		services = visible(c, services, c.who.SeesService)
-		n := nodeShape(node)
-		return shape(&n, mapped(kept(services, keep), serviceShape)), index
+		services = filterByACL(c, services, c.caller.SeesService)
+		n := toAPINode(node)
+		return build(&n, mapSlice(filterSlice(services, keep), toAPIService)), index
 	})
 }
 
-// selects reports whether an instance has every ?tag, ignoring case, and its
+// matchesInstance reports whether an instance has every ?tag, ignoring case, and its
 // node has every ?node-meta. An empty tag, as from a variable that is not set,
 // matches no instance.
-func (q query) selects(i catalog.Instance) bool {
+func (q query) matchesInstance(i catalog.Instance) bool {
 	for _, want := range q.values["tag"] {
-		if !hasFold(i.Service.Tags, want) {
+		if !containsFold(i.Service.Tags, want) {
 			return false
 		}
 	}
@@ -227,7 +227,7 @@ func (q query) matchesMeta(n *catalog.Node) bool {
 
 func instanceNode(i catalog.Instance) string { return i.Node.Node }
 
-func hasFold(list []string, want string) bool {
+func containsFold(list []string, want string) bool {
 	for _, s := range list {
 		if strings.EqualFold(s, want) {
 			return true

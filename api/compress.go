@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// worthCompressing is the length, in bytes, from which an answer is
+	// minCompressSize is the length, in bytes, from which an answer is
 	// compressed. A shorter one fits into a few packets as it is.
-	worthCompressing = 4 << 10
+	minCompressSize = 4 << 10
 	// maxCompressors limits how many answers are compressed at the same time.
 	// Each takes about 1 MiB for as long as its client reads. More answers than
 	// that are sent as they are.
@@ -25,14 +25,14 @@ var compressors = func() chan *gzip.Writer {
 	return free
 }()
 
-// compress makes c.write compress the answer from now on, if the client accepts
+// startCompression makes c.write compress the answer from now on, if the client accepts
 // that and if it pays. A negative length is that of a long answer.
 //
 // What a blocking query waited for is not compressed: one write may wake
 // thousands of clients, and would then cost its compression as many times.
-func (c *call) compress(length int) bool {
+func (c *call) startCompression(length int) bool {
 	h := c.w.Header()
-	if length >= 0 && length < worthCompressing || c.waited || h.Get("Content-Type") != "application/json" {
+	if length >= 0 && length < minCompressSize || c.waited || h.Get("Content-Type") != "application/json" {
 		return false
 	}
 	h.Add("Vary", "Accept-Encoding")
@@ -55,11 +55,11 @@ func (c *call) compress(length int) bool {
 // endCompression sends what is left of a compressed answer. If whole is false,
 // it only gives the compressor back: a client must see that its answer ends too
 // early.
-func (c *call) endCompression(whole bool) {
+func (c *call) endCompression(complete bool) {
 	if c.gzip == nil {
 		return
 	}
-	if whole {
+	if complete {
 		_ = c.gzip.Close() // an error means that the client has disconnected
 	}
 	c.gzip.Reset(nil)

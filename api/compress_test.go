@@ -15,14 +15,14 @@ import (
 
 // A client that accepts gzip gets the same answer in fewer bytes, if there is
 // something to gain.
-func TestLongAnswersAreCompressed(t *testing.T) {
+func TestLongResponsesAreCompressed(t *testing.T) {
 	store := apitest.NewStore()
 	for i := range 2000 { // more than one piece
 		store.Put(fmt.Sprintf("long/%04d", i), "value")
 	}
 	store.Put("short", "value")
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
-	ask := func(path, accepts string) *httptest.ResponseRecorder {
+	send := func(path, accepts string) *httptest.ResponseRecorder {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
 		r.Header.Set("Accept-Encoding", accepts)
 		a.ServeHTTP(w, r)
@@ -40,7 +40,7 @@ func TestLongAnswersAreCompressed(t *testing.T) {
 		{"/v1/kv/short", "gzip", false},
 		{"/v1/kv/long/?recurse&index=1", "gzip", false}, // of a blocking query
 	} {
-		want, got := ask(tc.path, "").Body.String(), ask(tc.path, tc.accepts)
+		want, got := send(tc.path, "").Body.String(), send(tc.path, tc.accepts)
 		if compressed := got.Header().Get("Content-Encoding") == "gzip"; compressed != tc.compressed {
 			t.Errorf("%s for a client that accepts %q: compressed %v", tc.path, tc.accepts, compressed)
 			continue
@@ -68,7 +68,7 @@ func BenchmarkCompress(b *testing.B) {
 	for i := range 1000 {
 		store.Put(fmt.Sprintf("app/config/%04d", i), strings.Repeat("x", i%30))
 	}
-	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: onlyView{store}})
+	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: noBarrierStore{store}})
 	for _, coding := range []string{"identity", "gzip"} {
 		b.Run(coding, func(b *testing.B) {
 			r := httptest.NewRequest("GET", "/v1/kv/?recurse", nil)

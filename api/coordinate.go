@@ -12,14 +12,14 @@ import (
 // coordinateRoutes are the routes of network coordinates.
 func (a *API) coordinateRoutes() []route {
 	return []route{
-		{path: "/v1/coordinate/datacenters", to: users | agents, global: true, methods: []method{{"GET", "", nothing, a.coordinateDatacenters}}},
-		{path: "/v1/coordinate/nodes", to: anyone, methods: []method{{"GET", "segment", nodeRows, a.coordinateNodes}}},
-		{path: "/v1/coordinate/node/", to: anyone, methods: []method{{"GET", "segment", nodeRead, a.coordinateNode}}},
-		{path: "/v1/coordinate/update", to: anyone, methods: []method{{"PUT", "", nodeWrite, a.coordinateUpdate}}},
+		{path: "/v1/coordinate/datacenters", audience: users | agents, global: true, methods: []method{{"GET", "", public, a.coordinateDatacenters}}},
+		{path: "/v1/coordinate/nodes", audience: anyone, methods: []method{{"GET", "segment", perNodeRead, a.coordinateNodes}}},
+		{path: "/v1/coordinate/node/", audience: anyone, methods: []method{{"GET", "segment", nodeRead, a.coordinateNode}}},
+		{path: "/v1/coordinate/update", audience: anyone, methods: []method{{"PUT", "", nodeWrite, a.coordinateUpdate}}},
 	}
 }
 
-func coordinateShape(c *catalog.Coordinate) Coordinate {
+func toAPICoordinate(c *catalog.Coordinate) Coordinate {
 	return Coordinate{Node: c.Node, Coord: c.Coord}
 }
 
@@ -39,7 +39,7 @@ func (a *API) coordinateDatacenters(c *call) (any, error) {
 	dc := DatacenterCoordinates{Datacenter: a.cfg.Datacenter, AreaID: "wan", Coordinates: []Coordinate{}}
 	for _, s := range servers {
 		if c, _ := cat.Coordinate(s.Node.Node, nil); c != nil {
-			dc.Coordinates = append(dc.Coordinates, coordinateShape(c))
+			dc.Coordinates = append(dc.Coordinates, toAPICoordinate(c))
 		}
 	}
 	return []DatacenterCoordinates{dc}, nil
@@ -49,10 +49,10 @@ func (a *API) coordinateNodes(c *call) (any, error) {
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		list, index := v.Catalog.Coordinates(w)
 		if len(list) == 0 {
-			list = a.loneCoordinate()
+			list = a.soleMemberCoordinate()
 		}
-		list = visible(c, list, func(k *catalog.Coordinate) bool { return c.seesNode(k.Node) })
-		return mapped(inSegment(c, list), coordinateShape), index
+		list = filterByACL(c, list, func(k *catalog.Coordinate) bool { return c.canReadNode(k.Node) })
+		return mapSlice(inSegment(c, list), toAPICoordinate), index
 	})
 }
 
@@ -62,23 +62,23 @@ func (a *API) coordinateNode(c *call) (any, error) {
 		return nil, Invalidf("Missing node name: the path is /v1/coordinate/node/NODE")
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		place, index := v.Catalog.Coordinate(c.rest, w)
-		if place == nil {
-			if own := a.loneCoordinate(); own != nil && own[0].Node == c.rest {
-				place = own[0]
+		coord, index := v.Catalog.Coordinate(c.rest, w)
+		if coord == nil {
+			if own := a.soleMemberCoordinate(); own != nil && own[0].Node == c.rest {
+				coord = own[0]
 			}
 		}
-		if place == nil || len(inSegment(c, []*catalog.Coordinate{place})) == 0 {
+		if coord == nil || len(inSegment(c, []*catalog.Coordinate{coord})) == 0 {
 			return missing{}, index
 		}
-		return []Coordinate{coordinateShape(place)}, index
+		return []Coordinate{toAPICoordinate(coord)}, index
 	})
 }
 
-// loneCoordinate returns a list with the coordinate of this server if it is the
+// soleMemberCoordinate returns a list with the coordinate of this server if it is the
 // only member, and else nil. Such a server measures nothing, so it writes no
 // coordinate to the catalog.
-func (a *API) loneCoordinate() []*catalog.Coordinate {
+func (a *API) soleMemberCoordinate() []*catalog.Coordinate {
 	if len(a.cfg.Agent.Members(false)) != 1 {
 		return nil
 	}
@@ -110,19 +110,19 @@ func (a *API) coordinateUpdate(c *call) (any, error) {
 	if body.Node == "" {
 		return nil, Invalidf("Must provide node: the field Node is missing or empty")
 	}
-	if err := c.who.Require(acl.Node.Write(body.Node)); err != nil {
+	if err := c.caller.Require(acl.Node.Write(body.Node)); err != nil {
 		return nil, err
 	}
 	if len(body.Coord.vec) != coordinate.Dimensions {
 		return nil, Invalidf("Incompatible coordinate: Vec has %d dimensions, must have %d", len(body.Coord.vec), coordinate.Dimensions)
 	}
-	place := body.Coord.Coordinate
-	copy(place.Vec[:], body.Coord.vec)
-	if !place.Valid() {
+	coord := body.Coord.Coordinate
+	copy(coord.Vec[:], body.Coord.vec)
+	if !coord.Valid() {
 		return nil, Invalidf("Invalid coordinate: Error must be 0 to %v, Height not negative, and all within 100 s", coordinate.ErrorMax)
 	}
 	_, err := a.write(c, state.CatalogCommand(catalog.Command{
-		Op: catalog.OpLocate, Coordinates: []catalog.Coordinate{{Node: body.Node, Coord: place}},
+		Op: catalog.OpLocate, Coordinates: []catalog.Coordinate{{Node: body.Node, Coord: coord}},
 	}))
 	return nil, err
 }
@@ -141,13 +141,13 @@ type coordinateFields struct {
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
-func (b *coordinateBody) UnmarshalJSON(text []byte) error {
-	return apitypes.DecodeFields(text, b, apitypes.Fields{"Segment": apitypes.Absent})
+func (b *coordinateBody) UnmarshalJSON(data []byte) error {
+	return apitypes.DecodeFields(data, b, apitypes.Fields{"Segment": apitypes.Absent})
 }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
-func (f *coordinateFields) UnmarshalJSON(text []byte) error {
-	return apitypes.DecodeFields(text, f, apitypes.Fields{"Vec": &f.vec})
+func (f *coordinateFields) UnmarshalJSON(data []byte) error {
+	return apitypes.DecodeFields(data, f, apitypes.Fields{"Vec": &f.vec})
 }
 
 // sortNear sorts a list by the distance of its nodes from the node in ?near.

@@ -24,12 +24,12 @@ type Datacenters interface {
 	Forward(datacenter string) (http.Handler, error)
 }
 
-// elsewhere is the error of a handler whose request is for another datacenter. Its
+// otherDatacenterError is the error of a handler whose request is for another datacenter. Its
 // value is the name of that datacenter.
-type elsewhere string
+type otherDatacenterError string
 
 // Error implements error.
-func (elsewhere) Error() string { return errNoPath.Error() }
+func (otherDatacenterError) Error() string { return errNoPath.Error() }
 
 // checkDatacenter returns an elsewhere error if dc names another datacenter. ""
 // means this one.
@@ -37,7 +37,7 @@ func (a *API) checkDatacenter(dc string) error {
 	if dc == "" || strings.EqualFold(dc, a.cfg.Datacenter) {
 		return nil
 	}
-	return elsewhere(dc)
+	return otherDatacenterError(dc)
 }
 
 // headerDatacenter names the datacenter that has forwarded a request to this one.
@@ -45,13 +45,13 @@ const headerDatacenter = "X-Praetor-Datacenter"
 
 func fromOtherDatacenter(r *http.Request) bool { return r.Header.Get(headerDatacenter) != "" }
 
-// leaves reports whether another datacenter answers the request if ?dc= names it.
-func (r *route) leaves() bool { return r.travels || !r.local && !r.global }
+// forwardable reports whether another datacenter answers the request if ?dc= names it.
+func (r *route) forwardable() bool { return r.crossDC || !r.local && !r.global }
 
-// travel lets another datacenter answer. A client agent does not know the other
+// forwardToDatacenter lets another datacenter answer. A client agent does not know the other
 // datacenters, so it asks a server of its own. If travel returns an error, nothing
 // was answered.
-func (a *API) travel(c *call, datacenter string) error {
+func (a *API) forwardToDatacenter(c *call, datacenter string) error {
 	h := a.cfg.Forward
 	if a.cfg.Store != nil {
 		if a.cfg.Datacenters == nil {
@@ -74,9 +74,9 @@ func (a *API) travel(c *call, datacenter string) error {
 			}
 		}
 	}
-	if c.taken != nil {
+	if c.bodyBytes != nil {
 		c.r = c.r.WithContext(c.r.Context())
-		c.r.Body = io.NopCloser(bytes.NewReader(c.taken))
+		c.r.Body = io.NopCloser(bytes.NewReader(c.bodyBytes))
 	}
 	c.forward(h)
 	return nil

@@ -25,9 +25,9 @@ func (c *call) decode(v json.Unmarshaler) error {
 	return unmarshal(b, v)
 }
 
-// decodeAny is like decode, but the body may be empty. Then v stays as it is.
+// decodeOptional is like decode, but the body may be empty. Then v stays as it is.
 // An empty body is fine even without Content-Length: 0.
-func (c *call) decodeAny(v json.Unmarshaler) error {
+func (c *call) decodeOptional(v json.Unmarshaler) error {
 	b, err := c.body(maxJSON)
 	if err != nil || len(b) == 0 {
 		return err
@@ -55,16 +55,16 @@ func unmarshal(b []byte, v json.Unmarshaler) error {
 // accepted.
 
 // checkLine refuses control characters.
-func checkLine(what, text string) error {
+func checkLine(field, text string) error {
 	if strings.ContainsFunc(text, unicode.IsControl) {
-		return Invalidf("%s %.100q has a control character", what, text)
+		return Invalidf("%s %.100q has a control character", field, text)
 	}
 	return nil
 }
 
 // checkLines refuses control characters other than line ends and tabs.
-func checkLines(what, text string) error {
-	return checkLine(what, strings.NewReplacer("\r", "", "\n", "", "\t", "").Replace(text))
+func checkLines(field, text string) error {
+	return checkLine(field, strings.NewReplacer("\r", "", "\n", "", "\t", "").Replace(text))
 }
 
 // checkMeta refuses control characters in the values of metadata. The stores

@@ -55,7 +55,7 @@
 //	query parameters and ?filter     params.go
 //	bodies                           decode.go; registration.go for services and checks
 //	JSON types shared with clients   types.go has aliases for those in internal/apitypes
-//	answers                          answers.go has their fields, encode.go writes them, compress.go compresses
+//	answers                          responses.go has their fields, encode.go writes them, compress.go compresses
 //	errors and their statuses        errors.go
 //	reads and blocking queries       read.go
 //	?cached                          cachedread.go answers it, cache.go keeps the answers
@@ -64,7 +64,7 @@
 //	addresses of other datacenters   translate.go
 //	the agent and what it runs       agent.go, agentservices.go, event.go
 //	the operator's endpoints         operator.go, autopilot.go, keyring.go, snapshot.go
-//	who may do what                  needs.go says it, authorize.go checks it
+//	who may do what                  permissions.go says it, authorize.go checks it
 //	tokens, policies, logins         acl.go, and the other files that begin so
 //	measurements and rate limits     metrics.go, ratelimit.go
 //	what the API needs of an agent   interfaces.go
@@ -125,7 +125,7 @@
 // that may have been done is never sent again: a client agent tries the next
 // server only for reads, and for writes that have certainly not arrived.
 //
-// The tests of each row are in internal/agent/transport/cutshort_test.go, at a
+// The tests of each row are in internal/agent/transport/interrupted_test.go, at a
 // server and through a client agent, and those of the commands in cmd/praetor.
 // Slow clients are tested in slow_test.go, redirects in api/client, and repeated
 // requests in internal/agent/transport/forward_test.go.

@@ -19,23 +19,23 @@ func (c *call) encode(status int, v any) int {
 	c.w.Header().Set("Content-Type", "application/json")
 	buf := scratch.Get().(*[]byte)
 	defer putScratch(buf)
-	c.pieces = pieces{call: c, status: status}
-	out := &c.pieces
+	c.chunks = chunkWriter{call: c, status: status}
+	out := &c.chunks
 	if c.q.flag("pretty") || !canDetectEnd(c.r) {
 		out = nil
 	}
 	b, err := appendValue((*buf)[:0], v, out)
 	*buf = b
 	switch {
-	case err != nil && out.begun():
+	case err != nil && out.started():
 		panic(http.ErrAbortHandler) // so that no client takes a part of the answer for the whole
 	case err != nil:
-		return refuse(c.w, c.r, err)
+		return writeError(c.w, c.r, err)
 	case c.q.flag("pretty"):
-		b = indented(b)
+		b = indentJSON(b)
 	}
-	if !out.begun() {
-		c.begin(status, len(b))
+	if !out.started() {
+		c.writeHeader(status, len(b))
 	}
 	c.write(b)
 	return status
@@ -50,7 +50,7 @@ func canDetectEnd(r *http.Request) bool {
 }
 
 // appendValue appends a value as JSON. Long lists may be sent in pieces.
-func appendValue(b []byte, v any, out *pieces) ([]byte, error) {
+func appendValue(b []byte, v any, out *chunkWriter) ([]byte, error) {
 	switch v := v.(type) {
 	case entryList:
 		return v.appendJSON(b, out), nil
@@ -59,15 +59,15 @@ func appendValue(b []byte, v any, out *pieces) ([]byte, error) {
 	}
 	list := reflect.ValueOf(v)
 	if _, ok := v.(json.Marshaler); ok || list.Kind() != reflect.Slice || list.IsNil() {
-		whole, err := json.Marshal(v)
-		return append(b, whole...), err
+		encoded, err := json.Marshal(v)
+		return append(b, encoded...), err
 	}
 	return appendList(b, list, out)
 }
 
 // appendList appends a list as JSON. After each element it continues with the
 // buffer that out.flush returns.
-func appendList(b []byte, list reflect.Value, out *pieces) ([]byte, error) {
+func appendList(b []byte, list reflect.Value, out *chunkWriter) ([]byte, error) {
 	b = append(b, '[')
 	for i := range list.Len() {
 		e, err := json.Marshal(list.Index(i).Interface())
@@ -82,34 +82,34 @@ func appendList(b []byte, list reflect.Value, out *pieces) ([]byte, error) {
 	return append(b, ']'), nil
 }
 
-// pieces sends an answer while it is still being encoded. A nil *pieces sends
+// chunkWriter sends an answer while it is still being encoded. A nil *pieces sends
 // nothing early.
-type pieces struct {
+type chunkWriter struct {
 	call   *call
 	status int
 	sent   bool
 }
 
-// piece is the length, in bytes, at which a part of an answer is sent.
-const piece = 32 << 10
+// chunkSize is the length, in bytes, at which a part of an answer is sent.
+const chunkSize = 32 << 10
 
 // flush sends b if it is long enough. It returns the buffer to continue with.
-func (p *pieces) flush(b []byte) []byte {
-	if p == nil || len(b) < piece {
+func (w *chunkWriter) flush(b []byte) []byte {
+	if w == nil || len(b) < chunkSize {
 		return b
 	}
-	if !p.sent {
-		p.sent = true
-		p.call.begin(p.status, -1)
+	if !w.sent {
+		w.sent = true
+		w.call.writeHeader(w.status, -1)
 	}
-	p.call.write(b)
+	w.call.write(b)
 	return b[:0]
 }
 
-func (p *pieces) begun() bool { return p != nil && p.sent }
+func (w *chunkWriter) started() bool { return w != nil && w.sent }
 
-// indented returns JSON with line breaks and indentation, for people.
-func indented(b []byte) []byte {
+// indentJSON returns JSON with line breaks and indentation, for people.
+func indentJSON(b []byte) []byte {
 	var out bytes.Buffer
 	if json.Indent(&out, b, "", "    ") != nil {
 		return b // not JSON

@@ -19,23 +19,23 @@ type entryList []catalog.Instance
 
 // appendJSON appends the list as JSON. After each element it continues with the
 // buffer that out.flush returns.
-func (list entryList) appendJSON(b []byte, out *pieces) []byte {
+func (list entryList) appendJSON(b []byte, out *chunkWriter) []byte {
 	b = append(b, '[')
 	for i := range list {
 		e := &list[i]
-		b = appendNode(append(separated(b, i), `{"Node":`...), e.Node)
+		b = appendNode(append(appendComma(b, i), `{"Node":`...), e.Node)
 		b = appendService(append(b, `,"Service":`...), e.Service)
 		b = append(b, `,"Checks":[`...)
 		for j, c := range e.Checks {
-			b = appendCheck(separated(b, j), c)
+			b = appendCheck(appendComma(b, j), c)
 		}
 		b = out.flush(append(b, "]}"...))
 	}
 	return append(b, ']')
 }
 
-// separated appends a comma before every element but the first.
-func separated(b []byte, i int) []byte {
+// appendComma appends a comma before every element but the first.
+func appendComma(b []byte, i int) []byte {
 	if i > 0 {
 		b = append(b, ',')
 	}
@@ -73,7 +73,7 @@ func appendService(b []byte, s *catalog.Service) []byte {
 	if len(meta) == len(s.Meta) { // no kept fields
 		b = append(b, `,"Proxy":{},"Connect":{}`...)
 	} else {
-		b = appendKept(b, extra)
+		b = appendKeptFields(b, extra)
 	}
 	return appendIndexes(b, s.CreateIndex, s.ModifyIndex)
 }
@@ -123,7 +123,7 @@ func appendRaw(b []byte, raw string) []byte {
 func appendStrings(b []byte, list []string) []byte {
 	b = append(b, '[')
 	for i, s := range list {
-		b = appendString(separated(b, i), s)
+		b = appendString(appendComma(b, i), s)
 	}
 	return append(b, ']')
 }
@@ -135,7 +135,7 @@ func appendMap[V any](b []byte, m map[string]V, value func([]byte, V) []byte) []
 	b = append(b, '{')
 	if len(m) > 0 {
 		for i, k := range slices.Sorted(maps.Keys(m)) {
-			b = value(append(appendString(separated(b, i), k), ':'), m[k])
+			b = value(append(appendString(appendComma(b, i), k), ':'), m[k])
 		}
 	}
 	return append(b, '}')
@@ -146,18 +146,18 @@ func appendMap[V any](b []byte, m map[string]V, value func([]byte, V) []byte) []
 func appendString(b []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	b = append(b, '"')
-	from := 0
+	start := 0
 	for i := 0; i < len(s); {
 		c := s[i]
 		if c >= utf8.RuneSelf {
 			r, n := utf8.DecodeRuneInString(s[i:])
 			if r == utf8.RuneError && n == 1 {
-				b = append(append(b, s[from:i]...), `\ufffd`...)
-				from = i + 1
+				b = append(append(b, s[start:i]...), `\ufffd`...)
+				start = i + 1
 			} else if r == '\u2028' || r == '\u2029' { // line ends in JavaScript
-				b = append(append(b, s[from:i]...), `\u202`...)
+				b = append(append(b, s[start:i]...), `\u202`...)
 				b = append(b, hex[r&0xf])
-				from = i + n
+				start = i + n
 			}
 			i += n
 			continue
@@ -166,8 +166,8 @@ func appendString(b []byte, s string) []byte {
 		if c >= ' ' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&' {
 			continue
 		}
-		b = append(b, s[from:i-1]...)
-		from = i
+		b = append(b, s[start:i-1]...)
+		start = i
 		switch c {
 		case '"', '\\':
 			b = append(b, '\\', c)
@@ -185,5 +185,5 @@ func appendString(b []byte, s string) []byte {
 			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&0xf])
 		}
 	}
-	return append(append(b, s[from:]...), '"')
+	return append(append(b, s[start:]...), '"')
 }

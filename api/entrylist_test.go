@@ -8,14 +8,14 @@ import (
 	"praetor/catalog"
 )
 
-func TestServiceEntriesAreWrittenAsEncodingJSONWritesThem(t *testing.T) {
+func TestEntryListMatchesEncodingJSON(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
-	awkward := []string{"", "plain", `"quoted" \ <b>&</b>`, "tab\tand\x01", "\xff\u2028é世"}
+	tricky := []string{"", "plain", `"quoted" \ <b>&</b>`, "tab\tand\x01", "\xff\u2028é世"}
 	for range 3000 {
 		var list []catalog.Instance
 		for range r.IntN(3) {
 			i := randomInstance(r)
-			i.Node.ID, i.Node.Datacenter = awkward[r.IntN(5)], awkward[r.IntN(5)]
+			i.Node.ID, i.Node.Datacenter = tricky[r.IntN(5)], tricky[r.IntN(5)]
 			i.Node.CreateIndex, i.Service.ModifyIndex = r.Uint64(), r.Uint64()
 			i.Service.Weights.Warning = r.IntN(9) - 4
 			if r.IntN(3) == 0 {
@@ -23,14 +23,14 @@ func TestServiceEntriesAreWrittenAsEncodingJSONWritesThem(t *testing.T) {
 				i.Service.Meta[catalog.KeptField+"SocketPath"] = `"/run/<a>.sock"`
 			}
 			for _, c := range i.Checks {
-				c.Node, c.CheckID, c.Notes, c.ServiceID = awkward[r.IntN(5)], awkward[r.IntN(5)], awkward[r.IntN(5)], awkward[r.IntN(5)]
-				c.ServiceName, c.Type, c.Interval, c.Timeout = awkward[r.IntN(5)], awkward[r.IntN(5)], awkward[r.IntN(5)], awkward[r.IntN(5)]
+				c.Node, c.CheckID, c.Notes, c.ServiceID = tricky[r.IntN(5)], tricky[r.IntN(5)], tricky[r.IntN(5)], tricky[r.IntN(5)]
+				c.ServiceName, c.Type, c.Interval, c.Timeout = tricky[r.IntN(5)], tricky[r.IntN(5)], tricky[r.IntN(5)], tricky[r.IntN(5)]
 				c.Definition = []string{"", "{}", ` {"HTTP": "http://a/?b&c", "Interval" : "5s"}`}[r.IntN(3)]
 				c.CreateIndex, c.ModifyIndex = r.Uint64(), r.Uint64()
 			}
 			list = append(list, i)
 		}
-		want, err := json.Marshal(mapped(list, entryShape))
+		want, err := json.Marshal(mapSlice(list, toServiceEntry))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,7 +59,7 @@ func BenchmarkServiceEntries(b *testing.B) {
 	b.Run("reflection", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			if _, err := json.Marshal(mapped(list, entryShape)); err != nil {
+			if _, err := json.Marshal(mapSlice(list, toServiceEntry)); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -11,21 +11,21 @@ import (
 	"praetor/internal/state"
 )
 
-// kind is the kind of an error. It determines the status of the answer.
-type kind uint8
+// errorKind is the kind of an error. It determines the status of the answer.
+type errorKind uint8
 
 const (
-	kindInvalid  kind = iota // the request is wrong, and so it will be when it is repeated
-	kindMissing              // the request names something that does not exist
-	kindOff                  // the request is about a feature that is switched off
-	kindTooLarge             // the request's body is too long
-	kindBusy                 // too many requests at the same time
+	kindInvalid  errorKind = iota // the request is wrong, and so it will be when it is repeated
+	kindMissing                   // the request names something that does not exist
+	kindDisabled                  // the request is about a feature that is switched off
+	kindTooLarge                  // the request's body is too long
+	kindBusy                      // too many requests at the same time
 )
 
 // Error is an error that the client can correct. Its text is the body of the
 // answer.
 type Error struct {
-	kind kind
+	kind errorKind
 	text string
 }
 
@@ -60,14 +60,14 @@ func statusOf(err error) int {
 			return http.StatusBadRequest
 		case kindMissing:
 			return http.StatusNotFound
-		case kindOff:
+		case kindDisabled:
 			return http.StatusUnauthorized // as in Consul
 		case kindTooLarge:
 			return http.StatusRequestEntityTooLarge
 		case kindBusy:
 			return http.StatusTooManyRequests
 		}
-	case acl.IsRefusal(err), errors.Is(err, access.ErrUnsure):
+	case acl.IsForbidden(err), errors.Is(err, access.ErrUnresolved):
 		return http.StatusForbidden
 	case errors.Is(err, state.ErrBusy):
 		return http.StatusTooManyRequests
@@ -80,8 +80,8 @@ func statusOf(err error) int {
 	return http.StatusInternalServerError
 }
 
-// errBusyWaiting is the answer to a blocking query beyond Config.MaxWaiting.
-var errBusyWaiting = &Error{kindBusy, "Too many blocking queries are waiting on this agent, try again later"}
+// errTooManyWaiting is the answer to a blocking query beyond Config.MaxWaiting.
+var errTooManyWaiting = &Error{kindBusy, "Too many blocking queries are waiting on this agent, try again later"}
 
 // errNoPath is the answer to an unknown ?dc=. The status is 500, as in Consul.
 var errNoPath = errors.New("No path to datacenter")
@@ -91,14 +91,14 @@ type methodError struct{ method, allow string }
 
 func (e *methodError) Error() string { return "method " + e.method + " not allowed" }
 
-// stopping is the answer to requests that wait while the agent stops.
-const stopping = "The agent is stopping, ask another one"
+// stoppingMessage is the answer to requests that wait while the agent stops.
+const stoppingMessage = "The agent is stopping, ask another one"
 
-// absentPaths are the paths of Consul's API that Praetor does not have, by
+// unsupportedPaths are the paths of Consul's API that Praetor does not have, by
 // prefix, and the features that they belong to. Whoever asks for one has not
 // mistyped the path, so the error names the feature. A prefix without a final
 // "/" covers several paths, such as /v1/namespace and /v1/namespaces.
-var absentPaths = []struct{ prefix, what string }{
+var unsupportedPaths = []struct{ prefix, feature string }{
 	{"/v1/operator/utilization", "utilization reports are"},
 	{"/v1/operator/area", "network areas are"},
 	{"/v1/operator/segment", "network segments are"},
@@ -120,13 +120,13 @@ var absentPaths = []struct{ prefix, what string }{
 
 // errNoACL answers the paths of access control while it is off. Clients
 // recognize its status and text, and go on without tokens.
-var errNoACL = &Error{kindOff, "ACL support disabled"}
+var errNoACL = &Error{kindDisabled, "ACL support disabled"}
 
-// noRoute is the error for a path that has no route.
-func noRoute(path string) error {
-	for _, a := range absentPaths {
+// noRouteError is the error for a path that has no route.
+func noRouteError(path string) error {
+	for _, a := range unsupportedPaths {
 		if strings.HasPrefix(path+"/", a.prefix) {
-			return Missingf("%s not supported by Praetor yet", a.what)
+			return Missingf("%s not supported by Praetor yet", a.feature)
 		}
 	}
 	return Missingf("Invalid URL path: %q is not an HTTP API endpoint", path)
@@ -140,9 +140,9 @@ const (
 	wordTail = 20
 )
 
-// shorten cuts the middle out of long words in an error's text: a name that is
+// elideLongWords cuts the middle out of long words in an error's text: a name that is
 // refused because it has 100 kB need not be repeated whole.
-func shorten(text string) string {
+func elideLongWords(text string) string {
 	if len(text) <= longWord {
 		return text
 	}

@@ -26,8 +26,8 @@ type Events interface {
 // eventRoutes are the routes of user events. Every agent answers them itself.
 func (a *API) eventRoutes() []route {
 	return []route{
-		{path: "/v1/event/fire/", to: anyone, local: true, travels: true, methods: []method{{"PUT", "node service tag", eventWrite, a.eventFire}}},
-		{path: "/v1/event/list", to: users, local: true, methods: []method{{"GET", "name node service tag", eventRows, a.eventList}}},
+		{path: "/v1/event/fire/", audience: anyone, local: true, crossDC: true, methods: []method{{"PUT", "node service tag", eventWrite, a.eventFire}}},
+		{path: "/v1/event/list", audience: users, local: true, methods: []method{{"GET", "name node service tag", perEventRead, a.eventList}}},
 	}
 }
 
@@ -66,14 +66,14 @@ func (a *API) eventFire(c *call) (any, error) {
 // index does not grow: it is a hash of the newest event. A blocking query waits
 // until it changes.
 func (a *API) eventList(c *call) (any, error) {
-	asked := c.q.number("index")
+	knownIndex := c.q.number("index")
 	list, index, _ := a.events(c)
-	if asked > 0 && index == asked {
+	if knownIndex > 0 && index == knownIndex {
 		err := a.await(c, func() (<-chan struct{}, bool) {
 			_, index, more := a.events(c)
-			return more, index != asked
+			return more, index != knownIndex
 		})
-		if err = cmp.Or(err, a.judge(c, nil)); err != nil {
+		if err = cmp.Or(err, a.checkPermission(c, nil)); err != nil {
 			return nil, err
 		}
 		list, index, _ = a.events(c)
@@ -87,10 +87,10 @@ func (a *API) eventList(c *call) (any, error) {
 func (a *API) events(c *call) (list []UserEvent, index uint64, more <-chan struct{}) {
 	all, more := a.cfg.Agent.Events()
 	q := c.q
-	all = visible(c, all, func(e UserEvent) bool { return c.who.May(acl.Event.Read(e.Name)) })
+	all = filterByACL(c, all, func(e UserEvent) bool { return c.caller.May(acl.Event.Read(e.Name)) })
 	all = slices.DeleteFunc(all, func(e UserEvent) bool {
-		return differs(q.text("name"), e.Name) || differs(q.text("node"), e.NodeFilter) ||
-			differs(q.text("service"), e.ServiceFilter) || differs(q.text("tag"), e.TagFilter)
+		return mismatches(q.text("name"), e.Name) || mismatches(q.text("node"), e.NodeFilter) ||
+			mismatches(q.text("service"), e.ServiceFilter) || mismatches(q.text("tag"), e.TagFilter)
 	})
 	if len(all) == 0 {
 		return []UserEvent{}, 1, more // not 0: a query with ?index=0 would not block
@@ -98,8 +98,8 @@ func (a *API) events(c *call) (list []UserEvent, index uint64, more <-chan struc
 	return all, eventIndex(all[len(all)-1].ID), more
 }
 
-// differs reports whether a value was asked for and this is not it.
-func differs(asked, is string) bool { return asked != "" && asked != is }
+// mismatches reports whether a value was asked for and this is not it.
+func mismatches(want, got string) bool { return want != "" && want != got }
 
 // eventIndex computes the index of a list from the ID of its last event.
 // Consul's clients compute it in the same way, to wait for the event after one

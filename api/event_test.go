@@ -25,7 +25,7 @@ func TestEventListBlocksOnTheNewestEvent(t *testing.T) {
 			synctest.Wait()
 			return w, done
 		}
-		ended := func(done chan struct{}) bool {
+		isDone := func(done chan struct{}) bool {
 			synctest.Wait()
 			select {
 			case <-done:
@@ -36,29 +36,29 @@ func TestEventListBlocksOnTheNewestEvent(t *testing.T) {
 		}
 		agent.Fire(t.Context(), api.UserEvent{Name: "a"})
 		first, done := get("name=a")
-		if !ended(done) {
+		if !isDone(done) {
 			t.Fatal("a query without an index waits")
 		}
 		index := first.Header().Get("X-Consul-Index")
-		if _, done := get("name=a&index=7"); !ended(done) {
+		if _, done := get("name=a&index=7"); !isDone(done) {
 			t.Error("a query waits at an index that is not the list's")
 		}
 		w, done := get("name=a&index=" + index)
-		if ended(done) {
+		if isDone(done) {
 			t.Fatalf("a query at index %s does not wait: %s", index, w.Body)
 		}
 		agent.Fire(t.Context(), api.UserEvent{Name: "b"})
-		if ended(done) {
+		if isDone(done) {
 			t.Fatal("an event of another name wakes it")
 		}
 		agent.Fire(t.Context(), api.UserEvent{Name: "a"})
-		if !ended(done) || w.Header().Get("X-Consul-Index") == index {
-			t.Errorf("after an event: ended %v, index %s", ended(done), w.Header().Get("X-Consul-Index"))
+		if !isDone(done) || w.Header().Get("X-Consul-Index") == index {
+			t.Errorf("after an event: ended %v, index %s", isDone(done), w.Header().Get("X-Consul-Index"))
 		}
-		began := time.Now()
+		startTime := time.Now()
 		w, done = get("wait=10s&index=" + w.Header().Get("X-Consul-Index"))
 		<-done
-		if d := time.Since(began); d < 10*time.Second || d > 11*time.Second || w.Code != 200 {
+		if d := time.Since(startTime); d < 10*time.Second || d > 11*time.Second || w.Code != 200 {
 			t.Errorf("a wait of 10s took %v: %d", d, w.Code)
 		}
 	})

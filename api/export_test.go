@@ -2,7 +2,7 @@ package api
 
 // Names returns the names of the route's methods.
 func (r Route) Names() []string {
-	return mapped(r.Methods, func(m Method) string { return m.Name })
+	return mapSlice(r.Methods, func(m Method) string { return m.Name })
 }
 
 // RouteOf returns the route of a path.

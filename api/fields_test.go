@@ -15,72 +15,72 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// obvious is a filter that is evaluated over the JSON of an answer's element, as
+// refExpr is a filter that is evaluated over the JSON of an answer's element, as
 // the table in the documentation says.
-type obvious interface {
-	holds(element any) bool
-	text() string
+type refExpr interface {
+	eval(element any) bool
+	source() string
 }
 
 type (
-	both   struct{ a, b obvious }
-	either struct{ a, b obvious }
-	no     struct{ a obvious }
-	claim  struct {
+	andExpr   struct{ a, b refExpr }
+	orExpr    struct{ a, b refExpr }
+	notExpr   struct{ a refExpr }
+	matchExpr struct {
 		path  []string
 		op    string
 		not   bool
 		value string
 	}
-	each struct {
+	quantifierExpr struct {
 		all   bool
 		path  []string
 		names []string // of the element, or of its key and value
-		inner obvious
+		inner refExpr
 	}
 )
 
-func (e both) holds(v any) bool   { return e.a.holds(v) && e.b.holds(v) }
-func (e either) holds(v any) bool { return e.a.holds(v) || e.b.holds(v) }
-func (e no) holds(v any) bool     { return !e.a.holds(v) }
-func (e claim) holds(v any) bool  { return e.under(v, e.path) }
+func (e andExpr) eval(v any) bool   { return e.a.eval(v) && e.b.eval(v) }
+func (e orExpr) eval(v any) bool    { return e.a.eval(v) || e.b.eval(v) }
+func (e notExpr) eval(v any) bool   { return !e.a.eval(v) }
+func (e matchExpr) eval(v any) bool { return e.evalPath(v, e.path) }
 
-func (e both) text() string   { return "(" + e.a.text() + " and " + e.b.text() + ")" }
-func (e either) text() string { return "(" + e.a.text() + " or " + e.b.text() + ")" }
-func (e no) text() string     { return "not " + e.a.text() }
+func (e andExpr) source() string { return "(" + e.a.source() + " and " + e.b.source() + ")" }
+func (e orExpr) source() string  { return "(" + e.a.source() + " or " + e.b.source() + ")" }
+func (e notExpr) source() string { return "not " + e.a.source() }
 
-func (e each) text() string {
+func (e quantifierExpr) source() string {
 	word := "any "
 	if e.all {
 		word = "all "
 	}
-	return word + strings.Join(e.path, ".") + " as " + strings.Join(e.names, ", ") + " { " + e.inner.text() + " }"
+	return word + strings.Join(e.path, ".") + " as " + strings.Join(e.names, ", ") + " { " + e.inner.source() + " }"
 }
 
-// holds looks at each element as if it were a field of v, with its name.
-func (e each) holds(v any) bool {
-	at := v
+// eval looks at each element as if it were a field of v, with its name.
+func (e quantifierExpr) eval(v any) bool {
+	collection := v
 	for _, name := range e.path {
-		at = at.(map[string]any)[name]
+		collection = collection.(map[string]any)[name]
 	}
-	holds := func(names ...any) bool {
-		with := maps.Clone(v.(map[string]any))
+	evalInner := func(values ...any) bool {
+		scope := maps.Clone(v.(map[string]any))
 		for i, name := range e.names {
-			with[name] = names[i]
+			scope[name] = values[i]
 		}
-		return e.inner.holds(with)
+		return e.inner.eval(scope)
 	}
-	switch at := at.(type) {
+	switch collection := collection.(type) {
 	case []any:
-		for i, element := range at {
-			names := []any{float64(i), element}
-			if holds(names[2-len(e.names):]...) != e.all {
+		for i, element := range collection {
+			values := []any{float64(i), element}
+			if evalInner(values[2-len(e.names):]...) != e.all {
 				return !e.all
 			}
 		}
 	case map[string]any:
-		for key, value := range at {
-			if holds(key, value) != e.all {
+		for key, value := range collection {
+			if evalInner(key, value) != e.all {
 				return !e.all
 			}
 		}
@@ -88,7 +88,7 @@ func (e each) holds(v any) bool {
 	return e.all
 }
 
-func (e claim) text() string {
+func (e matchExpr) source() string {
 	selector, value, not := strings.Join(e.path, "."), strconv.Quote(e.value), ""
 	if e.not {
 		not = "not "
@@ -106,12 +106,12 @@ func (e claim) text() string {
 	return selector + " " + not + e.op + " " + value
 }
 
-func (e claim) under(v any, path []string) bool {
+func (e matchExpr) evalPath(v any, path []string) bool {
 	switch v := v.(type) {
 	case []any:
 		if len(path) > 0 {
 			for _, element := range v {
-				if e.under(element, path) {
+				if e.evalPath(element, path) {
 					return true
 				}
 			}
@@ -119,18 +119,18 @@ func (e claim) under(v any, path []string) bool {
 		}
 	case map[string]any:
 		if len(path) > 0 {
-			below, there := v[path[0]]
-			if !there {
+			child, ok := v[path[0]]
+			if !ok {
 				return (e.op == "empty") != e.not
 			}
-			return e.under(below, path[1:])
+			return e.evalPath(child, path[1:])
 		}
 	}
-	return e.of(v) != e.not
+	return e.evalOp(v) != e.not
 }
 
-// of is what the operator says of a value.
-func (e claim) of(v any) bool {
+// evalOp is what the operator says of a value.
+func (e matchExpr) evalOp(v any) bool {
 	switch v := v.(type) {
 	case string:
 		return e.op == "==" && v == e.value || e.op == "empty" && v == "" ||
@@ -146,8 +146,8 @@ func (e claim) of(v any) bool {
 		}
 		return e.op == "empty" && len(v) == 0
 	case map[string]any:
-		_, there := v[e.value]
-		return e.op != "empty" && there || e.op == "empty" && len(v) == 0
+		_, hasKey := v[e.value]
+		return e.op != "empty" && hasKey || e.op == "empty" && len(v) == 0
 	}
 	panic(fmt.Sprintf("no answer has a %T", v))
 }
@@ -156,34 +156,34 @@ func (e claim) of(v any) bool {
 var (
 	textPaths = []string{"Node.Node", "Node.Address", "Node.Meta.k1", "Node.Meta.k2", "Service.ID", "Service.Kind", "Service.Meta.k1",
 		"Service.TaggedAddresses.k1.Address", "Checks.Status", "Checks.Output", "Checks.Name"}
-	groupPaths  = []string{"Node.Meta", "Service.Meta", "Service.TaggedAddresses", "Service.Tags", "Checks.ServiceTags"}
-	numberPaths = []string{"Service.Port", "Service.Weights.Passing", "Service.TaggedAddresses.k2.Port"}
+	collectionPaths = []string{"Node.Meta", "Service.Meta", "Service.TaggedAddresses", "Service.Tags", "Checks.ServiceTags"}
+	numberPaths     = []string{"Service.Port", "Service.Weights.Passing", "Service.TaggedAddresses.k2.Port"}
 )
 
 func pick[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 
-func randomFilter(r *rand.Rand, depth int) obvious {
+func randomFilter(r *rand.Rand, depth int) refExpr {
 	if depth > 0 {
 		switch r.IntN(6) {
 		case 5:
 			if depth > 1 { // any and all in each other, and no deeper
-				return randomEach(r, depth)
+				return randomQuantifier(r, depth)
 			}
 		case 0:
-			return both{randomFilter(r, depth-1), randomFilter(r, depth-1)}
+			return andExpr{randomFilter(r, depth-1), randomFilter(r, depth-1)}
 		case 1:
-			return either{randomFilter(r, depth-1), randomFilter(r, depth-1)}
+			return orExpr{randomFilter(r, depth-1), randomFilter(r, depth-1)}
 		case 2:
-			return no{randomFilter(r, depth-1)}
+			return notExpr{randomFilter(r, depth-1)}
 		}
 	}
-	c := claim{not: r.IntN(2) == 0, value: randomText(r)}
+	c := matchExpr{not: r.IntN(2) == 0, value: randomText(r)}
 	path := ""
 	switch r.IntN(8) {
 	case 0, 1, 2, 3:
 		path, c.op = pick(r, textPaths...), pick(r, "==", "in", "contains", "matches", "empty")
 	case 4, 5:
-		path, c.op = pick(r, groupPaths...), pick(r, "in", "contains", "empty")
+		path, c.op = pick(r, collectionPaths...), pick(r, "in", "contains", "empty")
 	case 6:
 		path, c.op, c.value = pick(r, numberPaths...), "==", strconv.Itoa(r.IntN(3))
 	case 7:
@@ -193,10 +193,10 @@ func randomFilter(r *rand.Rand, depth int) obvious {
 	return c
 }
 
-func randomEach(r *rand.Rand, depth int) obvious {
-	e := each{all: r.IntN(2) == 0}
+func randomQuantifier(r *rand.Rand, depth int) refExpr {
+	e := quantifierExpr{all: r.IntN(2) == 0}
 	path := ""
-	bound := claim{not: r.IntN(2) == 0, value: randomText(r), op: pick(r, "==", "in", "contains", "matches", "empty")}
+	bound := matchExpr{not: r.IntN(2) == 0, value: randomText(r), op: pick(r, "==", "in", "contains", "matches", "empty")}
 	switch r.IntN(5) {
 	case 0:
 		path, e.names, bound.path = "Checks", []string{"c"}, []string{"c", pick(r, "Status", "Output", "Name")}
@@ -211,14 +211,14 @@ func randomEach(r *rand.Rand, depth int) obvious {
 		path, e.names, bound.path = "Service.Meta", []string{"k", "v"}, []string{pick(r, "k", "v")}
 	}
 	e.path = strings.Split(path, ".")
-	e.inner = both{bound, randomFilter(r, depth-1)}
+	e.inner = andExpr{bound, randomFilter(r, depth-1)}
 	if r.IntN(2) == 0 {
-		e.inner = either{bound, randomFilter(r, depth-1)}
+		e.inner = orExpr{bound, randomFilter(r, depth-1)}
 	}
 	if bound.path[0] == "c" && depth > 2 && r.IntN(2) == 0 {
-		own := each{all: r.IntN(2) == 0, path: []string{"c", "ServiceTags"}, names: []string{"t"},
-			inner: claim{path: []string{"t"}, op: "==", value: randomText(r)}}
-		e.inner = either{bound, own}
+		nested := quantifierExpr{all: r.IntN(2) == 0, path: []string{"c", "ServiceTags"}, names: []string{"t"},
+			inner: matchExpr{path: []string{"t"}, op: "==", value: randomText(r)}}
+		e.inner = orExpr{bound, nested}
 	}
 	return e
 }
@@ -258,15 +258,15 @@ func randomInstance(r *rand.Rand) catalog.Instance {
 // A filter keeps exactly the elements in whose JSON its words are true.
 func TestFilterAgreesWithJSON(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	held := 0
+	matched := 0
 	rounds := testdepth.Pick(500, 4000, 20000)
 	for range rounds {
 		f, i := randomFilter(r, 3), randomInstance(r)
-		keep, err := filter.New(f.text(), entryFields)
+		keep, err := filter.New(f.source(), entryFields)
 		if err != nil {
-			t.Fatalf("%s: %v", f.text(), err)
+			t.Fatalf("%s: %v", f.source(), err)
 		}
-		b, err := json.Marshal(entryShape(i))
+		b, err := json.Marshal(toServiceEntry(i))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -274,21 +274,21 @@ func TestFilterAgreesWithJSON(t *testing.T) {
 		if err := json.Unmarshal(b, &element); err != nil {
 			t.Fatal(err)
 		}
-		for field, none := range map[string]any{"Kind": "", "TaggedAddresses": map[string]any{}} {
+		for field, zero := range map[string]any{"Kind": "", "TaggedAddresses": map[string]any{}} {
 			if service := element["Service"].(map[string]any); service[field] == nil {
-				service[field] = none // it is left out when it is empty
+				service[field] = zero // it is left out when it is empty
 			}
 		}
-		want := f.holds(element)
+		want := f.eval(element)
 		if got := keep(i); got != want {
-			t.Fatalf("%s\nis %v of %s\nwant %v", f.text(), got, b, want)
+			t.Fatalf("%s\nis %v of %s\nwant %v", f.source(), got, b, want)
 		}
 		if want {
-			held++
+			matched++
 		}
 	}
-	if held < rounds/4 || held > rounds*3/4 {
-		t.Errorf("%d of %d filters held: they tell nothing apart", held, rounds)
+	if matched < rounds/4 || matched > rounds*3/4 {
+		t.Errorf("%d of %d filters held: they tell nothing apart", matched, rounds)
 	}
 }
 
@@ -298,20 +298,20 @@ func TestFlatAndNestedFiltersAgree(t *testing.T) {
 	flat := strings.NewReplacer("Node.Node", "Node", "Node.Address", "Address", "Node.Meta", "NodeMeta", "Service.", "Service")
 	for tried := 0; tried < testdepth.Pick(300, 3000, 3000); {
 		f, i := randomFilter(r, 2), randomInstance(r)
-		if strings.Contains(f.text(), "Checks") {
+		if strings.Contains(f.source(), "Checks") {
 			continue
 		}
 		tried++
-		nested, err := filter.New(f.text(), entryFields)
+		nested, err := filter.New(f.source(), entryFields)
 		if err != nil {
 			t.Fatal(err)
 		}
-		other, err := filter.New(flat.Replace(f.text()), catalogServiceFields)
+		flatFilter, err := filter.New(flat.Replace(f.source()), catalogServiceFields)
 		if err != nil {
-			t.Fatalf("%s: %v", flat.Replace(f.text()), err)
+			t.Fatalf("%s: %v", flat.Replace(f.source()), err)
 		}
-		if nested(i) != other(catalogServiceShape(i)) {
-			t.Fatalf("%s is %v, %s is %v", f.text(), nested(i), flat.Replace(f.text()), other(catalogServiceShape(i)))
+		if nested(i) != flatFilter(toCatalogService(i)) {
+			t.Fatalf("%s is %v, %s is %v", f.source(), nested(i), flat.Replace(f.source()), flatFilter(toCatalogService(i)))
 		}
 	}
 }

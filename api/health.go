@@ -13,10 +13,10 @@ import (
 // their checks.
 func (a *API) healthRoutes() []route {
 	return []route{
-		{path: "/v1/health/node/", to: anyone, methods: []method{{"GET", "filter", instanceRows, a.healthNode}}},
-		{path: "/v1/health/checks/", to: anyone, methods: []method{{"GET", "filter near node-meta", instanceRows, a.healthChecks}}},
-		{path: "/v1/health/service/", to: anyone, methods: []method{{"GET", "filter merge-central-config near node-meta passing tag", instanceRows, a.healthService}}},
-		{path: "/v1/health/state/", to: anyone, methods: []method{{"GET", "filter near node-meta", instanceRows, a.healthState}}},
+		{path: "/v1/health/node/", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.healthNode}}},
+		{path: "/v1/health/checks/", audience: anyone, methods: []method{{"GET", "filter near node-meta", perInstanceRead, a.healthChecks}}},
+		{path: "/v1/health/service/", audience: anyone, methods: []method{{"GET", "filter merge-central-config near node-meta passing tag", perInstanceRead, a.healthService}}},
+		{path: "/v1/health/state/", audience: anyone, methods: []method{{"GET", "filter near node-meta", perInstanceRead, a.healthState}}},
 	}
 }
 
@@ -35,7 +35,7 @@ func (a *API) healthChecks(c *call) (any, error) {
 // versions of Consul.
 func (a *API) healthState(c *call) (any, error) {
 	c.rest = strings.ToLower(c.rest)
-	if err := checkStatus(&c.rest); err != nil && c.rest != catalog.AnyState {
+	if err := normalizeStatus(&c.rest); err != nil && c.rest != catalog.AnyState {
 		c.warn("no check has this state: expected any, passing, warning or critical")
 	}
 	return a.readChecks(c, "check state", (*catalog.State).ChecksInState)
@@ -43,35 +43,35 @@ func (a *API) healthState(c *call) (any, error) {
 
 // readChecks answers the checks that list returns for the last part of the
 // path. what describes this part in an error.
-func (a *API) readChecks(c *call, what string,
+func (a *API) readChecks(c *call, argName string,
 	list func(*catalog.State, string, *radix.Waiter) ([]*catalog.Check, uint64)) (any, error) {
 	if c.rest == "" {
-		return nil, Invalidf("Missing %s: it is the last part of the path", what)
+		return nil, Invalidf("Missing %s: it is the last part of the path", argName)
 	}
-	keep, err := filterOf(c, checkFields)
+	keep, err := parseFilter(c, checkFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		checks, index := list(v.Catalog, c.rest, w)
-		checks = visible(c, checks, c.who.SeesCheck)
+		checks = filterByACL(c, checks, c.caller.SeesCheck)
 		if c.q.has("node-meta") {
-			checks, index = c.q.onNodes(v, checks, index, w)
+			checks, index = c.q.filterByNodeMeta(v, checks, index, w)
 		}
-		checks = kept(checks, keep)
+		checks = filterSlice(checks, keep)
 		checks = sortNear(c, v, checks, func(k *catalog.Check) string { return k.Node })
-		return mapped(checks, checkShape), index
+		return mapSlice(checks, toAPICheck), index
 	})
 }
 
-// onNodes returns the checks whose nodes have every ?node-meta. The answer then
+// filterByNodeMeta returns the checks whose nodes have every ?node-meta. The answer then
 // depends on the nodes too, so its index is at least theirs. When a check is
 // removed, its node's index no longer counts. The answer's index still does not
 // decrease, because the removal increases the index of the checks.
-func (q query) onNodes(v *state.View, checks []*catalog.Check, index uint64, w *radix.Waiter) ([]*catalog.Check, uint64) {
-	checks = kept(checks, func(k *catalog.Check) bool {
-		node, at := v.Catalog.Node(k.Node, w)
-		index = max(index, at)
+func (q query) filterByNodeMeta(v *state.View, checks []*catalog.Check, index uint64, w *radix.Waiter) ([]*catalog.Check, uint64) {
+	checks = filterSlice(checks, func(k *catalog.Check) bool {
+		node, nodeIndex := v.Catalog.Node(k.Node, w)
+		index = max(index, nodeIndex)
 		return node != nil && q.matchesMeta(node)
 	})
 	return checks, index
@@ -83,19 +83,19 @@ func (a *API) healthService(c *call) (any, error) {
 	if c.rest == "" {
 		return nil, Invalidf("Missing service name: the path is /v1/health/service/NAME")
 	}
-	keep, err := filterOf(c, entryFields)
+	keep, err := parseFilter(c, entryFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		list, index := v.Catalog.Instances(c.rest, w)
-		list = kept(visible(c, list, c.who.SeesInstance), func(i catalog.Instance) bool {
-			return c.q.selects(i) && (!c.q.flag("passing") || passing(i)) && keep(i)
+		list = filterSlice(filterByACL(c, list, c.caller.SeesInstance), func(i catalog.Instance) bool {
+			return c.q.matchesInstance(i) && (!c.q.flag("passing") || allChecksPass(i)) && keep(i)
 		})
 		return entryList(sortNear(c, v, list, instanceNode)), index
 	})
 }
 
-func passing(i catalog.Instance) bool {
+func allChecksPass(i catalog.Instance) bool {
 	return !slices.ContainsFunc(i.Checks, func(c *catalog.Check) bool { return c.Status != catalog.Passing })
 }

@@ -27,8 +27,8 @@ func TestRouterPrefersLongestRoute(t *testing.T) {
 		var want string
 		for _, r := range a.router.all {
 			p := r.path
-			begins := strings.HasSuffix(p, "/") && strings.HasPrefix(path+"/", p)
-			if p == path || begins && len(p) > len(want) && want != path {
+			isPrefix := strings.HasSuffix(p, "/") && strings.HasPrefix(path+"/", p)
+			if p == path || isPrefix && len(p) > len(want) && want != path {
 				want = p
 			}
 		}
@@ -43,21 +43,21 @@ func TestRouterPrefersLongestRoute(t *testing.T) {
 	}
 }
 
-// The paths in absentPaths must have no route, and the error must say so.
+// The paths in unsupportedPaths must have no route, and the error must say so.
 func TestUnsupportedPathsHaveNoRoute(t *testing.T) {
 	a := New(Config{})
-	for _, no := range absentPaths {
+	for _, unsupported := range unsupportedPaths {
 		for _, r := range a.router.all {
-			if strings.HasPrefix(r.path, no.prefix) {
-				t.Errorf("%s is a route, and %s said to be absent", r.path, no.what)
+			if strings.HasPrefix(r.path, unsupported.prefix) {
+				t.Errorf("%s is a route, and %s said to be absent", r.path, unsupported.feature)
 			}
 		}
-		path := no.prefix
+		path := unsupported.prefix
 		if strings.HasSuffix(path, "/") {
 			path += "x"
 		}
 		if r, _ := a.router.find(path); r != nil {
-			t.Errorf("%s leads to %s, and not to the word that %s absent", path, r.path, no.what)
+			t.Errorf("%s leads to %s, and not to the word that %s absent", path, r.path, unsupported.feature)
 		}
 	}
 }
@@ -67,7 +67,7 @@ func TestUnsupportedPathsHaveNoRoute(t *testing.T) {
 func TestRoutesAcceptOnlyKnownParameters(t *testing.T) {
 	for _, r := range New(Config{}).router.all {
 		for _, m := range r.methods {
-			for _, name := range strings.Fields(m.accepts + " " + everywhere) {
+			for _, name := range strings.Fields(m.params + " " + commonParams) {
 				if _, ok := parameters[name]; !ok {
 					t.Errorf("%s %s accepts %q, which is not in the table of parameters", m.name, r.path, name)
 				}
@@ -84,7 +84,7 @@ func FuzzDefinitions(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var reg CatalogRegistration
 		if json.Unmarshal(b, &reg) == nil {
-			_, _ = registrationOf(&reg, "dc1", func(string) {})
+			_, _ = toRegistration(&reg, "dc1", func(string) {})
 		}
 		for _, v := range []json.Unmarshaler{new(ServiceDefinition), new(CheckDefinition), new(CheckUpdate), new(CatalogDeregistration)} {
 			if json.Unmarshal(b, v) != nil {
@@ -108,29 +108,29 @@ func FuzzDefinitions(f *testing.F) {
 func FuzzQuery(f *testing.F) {
 	f.Add("recurse&index=5&wait=1s&node-meta=a:b", "GET")
 	f.Fuzz(func(t *testing.T, raw, name string) {
-		_, _ = parseQuery(raw, method{name: name, accepts: "recurse tag node-meta enable cas"}, name == "DELETE")
+		_, _ = parseQuery(raw, method{name: name, params: "recurse tag node-meta enable cas"}, name == "DELETE")
 	})
 }
 
-func TestClipShortensOutputToLimitOfCatalog(t *testing.T) {
-	long := clip(strings.Repeat("x", catalog.MaxOutput+1))
+func TestTruncateOutputEnforcesCatalogLimit(t *testing.T) {
+	long := truncateOutput(strings.Repeat("x", catalog.MaxOutput+1))
 	if len(long) != catalog.MaxOutput || !strings.HasSuffix(long, " ... (cut)") {
 		t.Errorf("got %d bytes that end in %q", len(long), long[len(long)-12:])
 	}
-	if got := clip("short"); got != "short" {
+	if got := truncateOutput("short"); got != "short" {
 		t.Errorf("got %q", got)
 	}
 }
 
 // Of two answers to the background query of an entry the newer one stays, unless
 // the cluster has begun anew and its indexes with it.
-func TestOlderAnswerDoesNotReplaceCachedOne(t *testing.T) {
-	answer := func(index uint64) *fetched {
-		return &fetched{status: http.StatusOK, index: index, body: fmt.Append(nil, index)}
+func TestOlderResponseDoesNotReplaceCachedOne(t *testing.T) {
+	response := func(index uint64) *bufferedResponse {
+		return &bufferedResponse{status: http.StatusOK, index: index, body: fmt.Append(nil, index)}
 	}
 	for _, tc := range []struct {
-		what               string
-		has, asked, is, to uint64
+		name                                     string
+		cachedIndex, queryIndex, respIndex, want uint64
 	}{
 		{"a newer one", 10, 10, 12, 12},
 		{"the same again", 10, 10, 10, 10},
@@ -138,10 +138,10 @@ func TestOlderAnswerDoesNotReplaceCachedOne(t *testing.T) {
 		{"one of another life of the cluster", 10, 10, 3, 3},
 	} {
 		c := newCache(t.Context(), nil)
-		e := &cached{answer: answer(tc.has), used: time.Now(), changed: make(chan struct{})}
+		e := &cacheEntry{resp: response(tc.cachedIndex), lastUsed: time.Now(), changed: make(chan struct{})}
 		c.entries["k"] = e
-		if !c.note("k", e, answer(tc.is), tc.asked) || e.answer.index != tc.to {
-			t.Errorf("%s: the entry has index %d, want %d", tc.what, e.answer.index, tc.to)
+		if !c.recordRefresh("k", e, response(tc.respIndex), tc.queryIndex) || e.resp.index != tc.want {
+			t.Errorf("%s: the entry has index %d, want %d", tc.name, e.resp.index, tc.want)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func TestOlderAnswerDoesNotReplaceCachedOne(t *testing.T) {
 func TestStoredBytesAreNotShownAsPage(t *testing.T) {
 	w := httptest.NewRecorder()
 	c := &call{w: w, r: httptest.NewRequest("GET", "/v1/kv/a?raw", nil)}
-	c.answer(raw("<script>alert(1)</script>"))
+	c.respond(raw("<script>alert(1)</script>"))
 	for name, want := range map[string]string{
 		"Content-Type": "text/plain; charset=utf-8", "X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox",
 	} {

@@ -34,7 +34,7 @@ type keyRelay struct {
 	ctx         context.Context
 	datacenters []string
 	token       access.Credential
-	ask         func(datacenter string, r *http.Request) (*http.Response, error)
+	roundTrip   func(datacenter string, r *http.Request) (*http.Response, error)
 }
 
 // newKeyRelay returns the relay for a request. With localOnly it covers no
@@ -51,9 +51,9 @@ func (a *API) newKeyRelay(c *call, localOnly bool) keyRelay {
 // each.
 func (k keyRelay) each(req keyring.Request, step func(dc string, req keyring.Request) (Keyring, error)) []Keyring {
 	rings := make([]Keyring, len(k.datacenters))
-	var steps sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, dc := range k.datacenters {
-		steps.Go(func() {
+		wg.Go(func() {
 			ring, err := step(dc, req)
 			if ring.Datacenter = dc; err != nil {
 				ring.Error = strings.TrimPrefix(err.Error(), dc+" (LAN) error: ") // failure adds it again
@@ -61,7 +61,7 @@ func (k keyRelay) each(req keyring.Request, step func(dc string, req keyring.Req
 			rings[i] = ring
 		})
 	}
-	steps.Wait()
+	wg.Wait()
 	return rings
 }
 
@@ -120,7 +120,7 @@ func (k keyRelay) send(dc, method, query string, body []byte, want int) ([]byte,
 	}
 	r.Header.Set(headerRelayed, "true")
 	k.token.AddTo(r.Header)
-	resp, err := k.ask(dc, r)
+	resp, err := k.roundTrip(dc, r)
 	if err != nil {
 		return nil, fmt.Errorf("%w; if the datacenter is gone for good, remove its servers with 'praetor force-leave NODE.%s'", err, dc)
 	}

@@ -19,7 +19,7 @@ const maxRelayFactor = 5
 // A server answers them, because it is in both gossip pools of its datacenter
 // and reaches the other datacenters.
 func (a *API) keyringRoutes() []route {
-	return []route{{path: keyringPath, to: anyone, leaderless: true, methods: []method{
+	return []route{{path: keyringPath, audience: anyone, leaderless: true, methods: []method{
 		{"GET", "relay-factor local-only", keyringRead, a.keyringList},
 		{"POST", "relay-factor", keyringWrite, a.keyringChange(keyring.Install)},
 		{"PUT", "relay-factor", keyringWrite, a.keyringChange(keyring.Use)},
@@ -28,7 +28,7 @@ func (a *API) keyringRoutes() []route {
 }
 
 func (a *API) keyringList(c *call) (any, error) {
-	rings, err := a.keyrings(c, keyring.Request{Op: keyring.List})
+	rings, err := a.runKeyringOp(c, keyring.Request{Op: keyring.List})
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func (a *API) keyringList(c *call) (any, error) {
 type keyringBody struct{ Key string }
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
-func (b *keyringBody) UnmarshalJSON(text []byte) error {
-	return apitypes.DecodeFields(text, b)
+func (b *keyringBody) UnmarshalJSON(data []byte) error {
+	return apitypes.DecodeFields(data, b)
 }
 
 // keyringChange returns the handler that applies an operation to the key in the
@@ -55,30 +55,30 @@ func (a *API) keyringChange(op keyring.Op) handler {
 		if err != nil {
 			return nil, Invalidf("Invalid key: %v", err)
 		}
-		_, err = a.keyrings(c, keyring.Request{Op: op, Key: key})
+		_, err = a.runKeyringOp(c, keyring.Request{Op: op, Key: key})
 		return nil, err
 	}
 }
 
-// keyrings sends a request to all members of all datacenters. The relay factor
+// runKeyringOp sends a request to all members of all datacenters. The relay factor
 // is checked but has no effect: each answer comes back on the connection of its
 // request.
 //
 // A key is used or removed only after a first round has shown that every pool
 // can do so. Installing a key cuts nobody off, so it goes as far as it can.
-func (a *API) keyrings(c *call, req keyring.Request) ([]Keyring, error) {
+func (a *API) runKeyringOp(c *call, req keyring.Request) ([]Keyring, error) {
 	if n := c.q.number("relay-factor"); n > maxRelayFactor {
 		return nil, Invalidf("Invalid relay-factor: must be in the range 0 to %d, got %d", maxRelayFactor, n)
 	}
 	ctx, localOnly := c.r.Context(), c.q.flag("local-only") || c.r.Header.Get(headerRelayed) != ""
 	relay := a.newKeyRelay(c, localOnly)
-	careful := req.Op == keyring.Use || req.Op == keyring.Remove
-	if careful && len(relay.datacenters) > 0 {
+	needsPrecheck := req.Op == keyring.Use || req.Op == keyring.Remove
+	if needsPrecheck && len(relay.datacenters) > 0 {
 		rings, err := a.cfg.Agent.Keyring(ctx, keyring.Request{Op: keyring.List}, localOnly)
 		if err != nil {
 			return nil, err
 		}
-		if err := failures(append(rings, relay.each(req, relay.check)...)); err != nil {
+		if err := joinPoolErrors(append(rings, relay.each(req, relay.check)...)); err != nil {
 			return nil, fmt.Errorf("%w\nnothing was changed", err)
 		}
 	}
@@ -88,7 +88,7 @@ func (a *API) keyrings(c *call, req keyring.Request) ([]Keyring, error) {
 		return nil, err
 	case req.Op == keyring.List:
 		rings = append(rings, relay.each(req, relay.list)...)
-	case !careful || failures(rings) == nil:
+	case !needsPrecheck || joinPoolErrors(rings) == nil:
 		if req.Op == keyring.Remove {
 			for i := range rings {
 				reportFailed(&rings[i])
@@ -96,7 +96,7 @@ func (a *API) keyrings(c *call, req keyring.Request) ([]Keyring, error) {
 		}
 		rings = append(rings, relay.each(req, relay.change)...)
 	}
-	return rings, failures(rings)
+	return rings, joinPoolErrors(rings)
 }
 
 // reportFailed makes it an error that a removal has not reached the failed members.
@@ -110,12 +110,12 @@ func reportFailed(r *Keyring) {
 	}
 }
 
-// failures returns the errors of all pools, or nil.
-func failures(rings []Keyring) (failed error) {
+// joinPoolErrors returns the errors of all pools, or nil.
+func joinPoolErrors(rings []Keyring) (err error) {
 	for _, r := range rings {
-		failed = errors.Join(failed, poolFailure(r))
+		err = errors.Join(err, poolFailure(r))
 	}
-	return failed
+	return err
 }
 
 // poolFailure returns the pool's error together with the members' messages, or nil.

@@ -18,7 +18,7 @@ const kvPath = "/v1/kv/"
 // kvRoutes are the routes of the key/value store. The path after the prefix is
 // the key. It may be any text, with slashes and dots.
 func (a *API) kvRoutes() []route {
-	return []route{{path: kvPath, to: anyone, methods: []method{
+	return []route{{path: kvPath, audience: anyone, methods: []method{
 		{"GET", "changes keys raw recurse separator", keyRead, a.kvGet},
 		{"PUT", "acquire cas flags release", keyWrite, a.kvPut},
 		{"DELETE", "recurse cas", keyDelete, a.kvDelete},
@@ -30,11 +30,11 @@ func (a *API) kvRoutes() []route {
 func (a *API) kvGet(c *call) (any, error) {
 	value, err := a.kvRead(c)
 	if value == (missing{}) && hasDoubleSlash(c.r) {
-		to := url.URL{Path: c.r.URL.Path, RawQuery: c.r.URL.RawQuery}
-		for strings.Contains(to.Path, "//") {
-			to.Path = strings.ReplaceAll(to.Path, "//", "/")
+		location := url.URL{Path: c.r.URL.Path, RawQuery: c.r.URL.RawQuery}
+		for strings.Contains(location.Path, "//") {
+			location.Path = strings.ReplaceAll(location.Path, "//", "/")
 		}
-		c.w.Header().Set("Location", to.String())
+		c.w.Header().Set("Location", location.String())
 		return withStatus{http.StatusMovedPermanently, nil}, nil
 	}
 	return value, err
@@ -51,7 +51,7 @@ func (a *API) kvRead(c *call) (any, error) {
 		separator := c.q.text("separator")
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			keys, index := v.KV.Keys(key, separator, w)
-			keys = visible(c, keys, func(name string) bool { return c.seesListed(v, name, key, separator) })
+			keys = filterByACL(c, keys, func(name string) bool { return c.canReadListed(v, name, key, separator) })
 			if len(keys) == 0 && key != "" { // the list of all keys may be empty, but always exists
 				return missing{}, index
 			}
@@ -60,7 +60,7 @@ func (a *API) kvRead(c *call) (any, error) {
 	case c.q.flag("recurse"):
 		return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 			list, index := v.KV.List(key, w)
-			list = visible(c, list, c.seesEntry)
+			list = filterByACL(c, list, c.canReadEntry)
 			if len(list) == 0 {
 				return missing{}, index
 			}
@@ -82,16 +82,16 @@ func (a *API) kvRead(c *call) (any, error) {
 	})
 }
 
-func (c *call) seesEntry(e *kv.Entry) bool { return c.seesKey(e.Key) }
+func (c *call) canReadEntry(e *kv.Entry) bool { return c.canReadKey(e.Key) }
 
-// seesListed reports whether a name in the answer to ?keys is visible. A folder
+// canReadListed reports whether a name in the answer to ?keys is visible. A folder
 // is, if one of the keys in it is.
-func (c *call) seesListed(v *state.View, name, prefix, separator string) bool {
+func (c *call) canReadListed(v *state.View, name, prefix, separator string) bool {
 	if separator == "" || !strings.HasSuffix(name[len(prefix):], separator) {
-		return c.seesKey(name)
+		return c.canReadKey(name)
 	}
 	for _, e := range v.KV.Txn().All(name) {
-		if c.seesEntry(e) {
+		if c.canReadEntry(e) {
 			return true
 		}
 	}
@@ -110,7 +110,7 @@ func (a *API) kvPut(c *call) (any, error) {
 		return nil, err
 	}
 	cmd := kv.Command{Op: kv.OpSet, Key: c.rest, Value: value, Flags: c.q.number("flags")}
-	if err := condition(&cmd, c.q); err != nil {
+	if err := setCondition(&cmd, c.q); err != nil {
 		return nil, err
 	}
 	if err := cmd.Validate(); err != nil {
@@ -123,9 +123,9 @@ func (a *API) kvPut(c *call) (any, error) {
 	return boolOrError(res.OK, err)
 }
 
-// condition makes a write depend on the key's index or on its lock, if the
+// setCondition makes a write depend on the key's index or on its lock, if the
 // query asks for it.
-func condition(cmd *kv.Command, q query) error {
+func setCondition(cmd *kv.Command, q query) error {
 	cas, acquire, release := q.has("cas"), q.has("acquire"), q.has("release")
 	switch {
 	case cas && acquire, cas && release, acquire && release:
@@ -153,7 +153,7 @@ func (a *API) kvDelete(c *call) (any, error) {
 	if c.q.flag("recurse") {
 		// An unknown parameter, such as ?prefix, may be meant to limit what is
 		// deleted.
-		if name := c.q.unknown(); name != "" {
+		if name := c.q.firstUnknown(); name != "" {
 			return nil, Invalidf("Unknown parameter %.40q: a delete with ?recurse ignores none", name)
 		}
 		if c.rest == "" && !strings.HasSuffix(c.r.URL.Path, "/") {
@@ -209,14 +209,14 @@ type changes struct {
 	index, since uint64
 }
 
-// answerIndex is the index of the state that was read, not of the last change
+// responseIndex is the index of the state that was read, not of the last change
 // under the prefix. So a client that follows a quiet prefix does not fall
 // behind the deletions that are remembered.
-func (c changes) answerIndex() uint64 { return c.index }
+func (c changes) responseIndex() uint64 { return c.index }
 
 // appendJSON appends the changes as JSON. The first answer may contain every
 // key that exists, so the lists may be sent in pieces.
-func (c changes) appendJSON(b []byte, out *pieces) ([]byte, error) {
+func (c changes) appendJSON(b []byte, out *chunkWriter) ([]byte, error) {
 	b = fmt.Appendf(b, `{"Index":%d,"Since":%d,"Complete":%t`, c.index, c.since, c.Complete)
 	for _, l := range []struct {
 		name string
@@ -239,15 +239,15 @@ func (a *API) kvChanges(c *call) (any, error) {
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		since := c.q.number("index")
 		from := since
-		if since > v.Shown() {
+		if since > v.ClientIndex() {
 			from = 0 // this state has never had the client's index
 		}
-		if c.who != nil && v.ACL.Index > since {
+		if c.caller != nil && v.ACL.Index > since {
 			from = 0 // old keys may have become visible, or hidden
 		}
 		ch, index := v.KV.Changes(c.rest, from, w)
-		ch.Added, ch.Updated = visible(c, ch.Added, c.seesEntry), visible(c, ch.Updated, c.seesEntry)
-		ch.Deleted = visible(c, ch.Deleted, func(d kv.Deletion) bool { return c.seesKey(d.Key) })
-		return changes{ch, max(v.Shown(), 1), since}, index
+		ch.Added, ch.Updated = filterByACL(c, ch.Added, c.canReadEntry), filterByACL(c, ch.Updated, c.canReadEntry)
+		ch.Deleted = filterByACL(c, ch.Deleted, func(d kv.Deletion) bool { return c.canReadKey(d.Key) })
+		return changes{ch, max(v.ClientIndex(), 1), since}, index
 	})
 }

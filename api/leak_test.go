@@ -17,9 +17,9 @@ import (
 // Clients that connect, block, and vanish leave nothing behind: no goroutine,
 // no place among the waiting, and no watch in the store's trees, which would
 // show in the memory after a few hundred each round.
-func TestDisconnectedClientsLeaveNothingBehind(t *testing.T) {
+func TestDisconnectedClientsDoNotLeak(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := pipes{make(chan net.Conn), make(chan struct{})}
+		l := pipeListener{make(chan net.Conn), make(chan struct{})}
 		store := apitest.NewStore()
 		store.Put("a", "1")
 		a := api.New(api.Config{Datacenter: "dc1", Store: store, Agent: &apitest.Agent{}})
@@ -33,10 +33,10 @@ func TestDisconnectedClientsLeaveNothingBehind(t *testing.T) {
 		round := func(wait time.Duration) (goroutines int, heap uint64) {
 			var conns []net.Conn
 			for i := range clients {
-				ours, theirs := net.Pipe()
-				l.conns <- theirs
-				conns = append(conns, ours)
-				go func() { _, _ = io.WriteString(ours, "GET "+paths[i%len(paths)]+" HTTP/1.1\r\nHost: x\r\n\r\n") }()
+				clientConn, serverConn := net.Pipe()
+				l.conns <- serverConn
+				conns = append(conns, clientConn)
+				go func() { _, _ = io.WriteString(clientConn, "GET "+paths[i%len(paths)]+" HTTP/1.1\r\nHost: x\r\n\r\n") }()
 			}
 			synctest.Wait()
 			if got := get(a, "/v1/agent/metrics?format=prometheus"); !strings.Contains(got, fmt.Sprintf("consul_http_blocking_queries %d\n", clients)) {

@@ -30,7 +30,7 @@ func (a *API) ServeForwarded(w http.ResponseWriter, r *http.Request) {
 // Resolve returns the path of a request as the route table spells it: both
 // "/v1/kv" and "//v1/kv/" become "/v1/kv/". A path without a route is unchanged.
 func (a *API) Resolve(r *http.Request) string {
-	route, rest := a.router.find(a.router.tidied(r).URL.Path)
+	route, rest := a.router.find(a.router.cleanPath(r).URL.Path)
 	if route == nil {
 		return r.URL.Path
 	}

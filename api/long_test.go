@@ -19,7 +19,7 @@ func (w *world) put(path, body string) (int, string) {
 
 // Monitors outside of the agents send more output than is kept, and the status must
 // arrive all the same: the output is cut, as that of the agent's own checks.
-func TestLongOutputIsShortened(t *testing.T) {
+func TestLongOutputIsTruncated(t *testing.T) {
 	w := newWorld()
 	check := fmt.Sprintf(`{"Node": "n1", "CheckID": "c", "Status": "critical", "Output": "%s"}`, strings.Repeat("ö", catalog.MaxOutput))
 	for path, body := range map[string]string{
@@ -27,8 +27,8 @@ func TestLongOutputIsShortened(t *testing.T) {
 		"/v1/txn": `[{"Node": {"Verb": "set", "Node": {"Node": "n1", "Address": "10.0.0.1"}}},
 			{"Check": {"Verb": "set", "Check": ` + check + `}}]`,
 	} {
-		if code, answer := w.put(path, body); code != 200 {
-			t.Errorf("PUT %s: %d %s", path, code, answer)
+		if code, resp := w.put(path, body); code != 200 {
+			t.Errorf("PUT %s: %d %s", path, code, resp)
 		}
 		rec := httptest.NewRecorder()
 		w.api.ServeHTTP(rec, httptest.NewRequest("GET", "/v1/health/node/n1", nil))
@@ -43,8 +43,8 @@ func TestLongOutputIsShortened(t *testing.T) {
 }
 
 func TestErrorShortensLongName(t *testing.T) {
-	code, answer := newWorld().put("/v1/kv/a?flags="+strings.Repeat("x", 100_000), "")
-	if code != 400 || len(answer) > 300 || !strings.HasPrefix(answer, `Invalid value "xxx`) || !strings.Contains(answer, `xxx" for parameter`) {
-		t.Errorf("%d, %d bytes: %.400s", code, len(answer), answer)
+	code, resp := newWorld().put("/v1/kv/a?flags="+strings.Repeat("x", 100_000), "")
+	if code != 400 || len(resp) > 300 || !strings.HasPrefix(resp, `Invalid value "xxx`) || !strings.Contains(resp, `xxx" for parameter`) {
+		t.Errorf("%d, %d bytes: %.400s", code, len(resp), resp)
 	}
 }

@@ -16,26 +16,26 @@ import (
 // everywhere, whatever the route does.
 func TestEveryRouteBehavesAlike(t *testing.T) {
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()})
-	ask := func(method, path string) *httptest.ResponseRecorder {
+	send := func(method, path string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		a.ServeHTTP(w, httptest.NewRequest(method, path, nil))
 		return w
 	}
 	for _, route := range a.Routes() {
 		path := route.Path
-		allow := ask("OPTIONS", path)
+		allow := send("OPTIONS", path)
 		if allow.Code != 200 || allow.Body.Len() > 0 || !strings.HasPrefix(allow.Header().Get("Allow"), "OPTIONS") {
 			t.Errorf("OPTIONS %s: %d %q %s", path, allow.Code, allow.Header(), allow.Body)
 		}
-		if ask("PATCH", path).Code == 401 { // access control is off, and its routes say so to every method
+		if send("PATCH", path).Code == 401 { // access control is off, and its routes say so to every method
 			continue
 		}
 		for _, method := range []string{"PATCH", "TRACE", "BREW", "head"} {
-			if w := ask(method, path); w.Code != 405 || w.Header().Get("Allow") != allow.Header().Get("Allow") || w.Body.Len() == 0 {
+			if w := send(method, path); w.Code != 405 || w.Header().Get("Allow") != allow.Header().Get("Allow") || w.Body.Len() == 0 {
 				t.Errorf("%s %s: %d %q %s", method, path, w.Code, w.Header(), w.Body)
 			}
 		}
-		head := ask("HEAD", path)
+		head := send("HEAD", path)
 		switch {
 		case !slices.Contains(route.Names(), "GET"):
 			if head.Code != 405 {
@@ -44,7 +44,7 @@ func TestEveryRouteBehavesAlike(t *testing.T) {
 		case path == "/v1/snapshot": // a download does not say its length
 		case path == "/v1/agent/metrics/stream": // it does not end
 		default:
-			get := ask("GET", path)
+			get := send("GET", path)
 			h := maps.Clone(get.Header())
 			if path == "/v1/agent/metrics" { // which has counted the other request
 				h["Content-Length"] = head.Header()["Content-Length"]
@@ -54,7 +54,7 @@ func TestEveryRouteBehavesAlike(t *testing.T) {
 			}
 		}
 		if !strings.HasSuffix(path, "/") {
-			if w := ask("GET", path+"/"); w.Code != http.StatusNotFound && w.Header().Get("Allow") == allow.Header().Get("Allow") {
+			if w := send("GET", path+"/"); w.Code != http.StatusNotFound && w.Header().Get("Allow") == allow.Header().Get("Allow") {
 				t.Errorf("GET %s/: %d, want what another path gets", path, w.Code)
 			}
 			continue
@@ -64,7 +64,7 @@ func TestEveryRouteBehavesAlike(t *testing.T) {
 		if r, ok := a.RouteOf(strings.TrimSuffix(path, "/")); !ok {
 			t.Errorf("%s without its slash is nothing", path)
 		} else if r.Path == path {
-			with, without := ask("OPTIONS", path), ask("OPTIONS", strings.TrimSuffix(path, "/"))
+			with, without := send("OPTIONS", path), send("OPTIONS", strings.TrimSuffix(path, "/"))
 			if with.Header().Get("Allow") != without.Header().Get("Allow") {
 				t.Errorf("%s: allows %q, and without its slash %q", path, with.Header().Get("Allow"), without.Header().Get("Allow"))
 			}

@@ -33,18 +33,18 @@ func Times(name string, d *metric.Distribution, labels map[string]string) Sample
 		Min: milliseconds(s.Min), Max: milliseconds(s.Max),
 		Mean: milliseconds(s.Mean()), Stddev: milliseconds(s.Stddev()),
 	}
-	return apitypes.WithQuantiles(sample, mapped(quantiles, func(q float64) float64 { return milliseconds(s.Quantile(q)) }))
+	return apitypes.WithQuantiles(sample, mapSlice(quantiles, func(q float64) float64 { return milliseconds(s.Quantile(q)) }))
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// measure returns the measurements of the agent and its API.
-func (a *API) measure() Metrics {
+// collectMetrics returns the measurements of the agent and its API.
+func (a *API) collectMetrics() Metrics {
 	m := a.cfg.Agent.Metrics()
 	m.Timestamp = a.cfg.Now().UTC().Round(time.Second).String()
 	m.Points = []struct{}{}
 	m.Gauges = append(m.Gauges, Gauge{Name: "consul.http.blocking_queries", Value: float64(a.waiting.Load())})
-	m.Counters = append(m.Counters, a.meter.Load().counters()...)
+	m.Counters = append(m.Counters, a.limiter.Load().counters()...)
 	for _, r := range a.router.all {
 		r.addMetrics(&m)
 	}
@@ -55,10 +55,10 @@ func (a *API) measure() Metrics {
 // agentMetrics answers the measurements as JSON or in the text format of
 // Prometheus.
 func (a *API) agentMetrics(c *call) (any, error) {
-	m := a.measure()
+	m := a.collectMetrics()
 	switch format := c.q.text("format"); {
 	case format == "prometheus", format == "" && wantsPrometheus(c.r.Header.Get("Accept")):
-		return exposition(prometheus(&m)), nil
+		return exposition(formatPrometheus(&m)), nil
 	case format == "":
 		return withHost(m, a.cfg.MetricsHost), nil
 	default:
@@ -87,7 +87,7 @@ func (a *API) agentMetricsStream(c *call) (any, error) {
 	c.w.Header().Set("Content-Type", "application/json")
 	return stream(func(ctx context.Context, write func([]byte) error) {
 		for {
-			line, err := json.Marshal(a.measure())
+			line, err := json.Marshal(a.collectMetrics())
 			if err != nil || write(append(line, '\n')) != nil {
 				return
 			}
@@ -114,7 +114,7 @@ func normalizeMetrics(m *Metrics) {
 		m.Gauges[i].Labels = orEmptyMap(m.Gauges[i].Labels)
 	}
 	slices.SortStableFunc(m.Gauges, func(a, b Gauge) int {
-		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(labels(a.Labels), labels(b.Labels)))
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(formatLabels(a.Labels), formatLabels(b.Labels)))
 	})
 	for _, list := range []*[]Sample{&m.Counters, &m.Samples} {
 		if *list == nil {
@@ -124,16 +124,16 @@ func normalizeMetrics(m *Metrics) {
 			(*list)[i].Labels = orEmptyMap((*list)[i].Labels)
 		}
 		slices.SortStableFunc(*list, func(a, b Sample) int {
-			return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(labels(a.Labels), labels(b.Labels)))
+			return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(formatLabels(a.Labels), formatLabels(b.Labels)))
 		})
 	}
 }
 
-// prometheus writes the metrics in the Prometheus text format, version 0.0.4.
-func prometheus(m *Metrics) []byte {
+// formatPrometheus writes the metrics in the Prometheus text format, version 0.0.4.
+func formatPrometheus(m *Metrics) []byte {
 	var b []byte
 	last := ""
-	open := func(name, typ string) string {
+	declare := func(name, typ string) string {
 		name = strings.NewReplacer(".", "_", "-", "_").Replace(name)
 		if name != last {
 			b = fmt.Appendf(b, "# TYPE %s %s\n", name, typ)
@@ -141,33 +141,33 @@ func prometheus(m *Metrics) []byte {
 		}
 		return name
 	}
-	float := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
+	formatFloat := func(v float64) string { return strconv.FormatFloat(v, 'g', -1, 64) }
 	for _, g := range m.Gauges {
-		b = fmt.Appendf(b, "%s%s %s\n", open(g.Name, "gauge"), labels(g.Labels), float(g.Value))
+		b = fmt.Appendf(b, "%s%s %s\n", declare(g.Name, "gauge"), formatLabels(g.Labels), formatFloat(g.Value))
 	}
 	for _, c := range m.Counters {
-		b = fmt.Appendf(b, "%s%s %d\n", open(c.Name, "counter"), labels(c.Labels), c.Count)
+		b = fmt.Appendf(b, "%s%s %d\n", declare(c.Name, "counter"), formatLabels(c.Labels), c.Count)
 	}
 	for _, s := range m.Samples {
-		name := open(s.Name, "summary")
+		name := declare(s.Name, "summary")
 		for i, q := range quantiles {
-			b = fmt.Appendf(b, "%s%s %s\n", name, labels(s.Labels, "quantile", float(q)), float(apitypes.Quantiles(s)[i]))
+			b = fmt.Appendf(b, "%s%s %s\n", name, formatLabels(s.Labels, "quantile", formatFloat(q)), formatFloat(apitypes.Quantiles(s)[i]))
 		}
-		b = fmt.Appendf(b, "%s_sum%s %s\n%s_count%s %d\n", name, labels(s.Labels), float(s.Sum), name, labels(s.Labels), s.Count)
+		b = fmt.Appendf(b, "%s_sum%s %s\n%s_count%s %d\n", name, formatLabels(s.Labels), formatFloat(s.Sum), name, formatLabels(s.Labels), s.Count)
 	}
 	return b
 }
 
-// labels formats labels as {a="1",b="2"}, sorted by name, with one more at the
+// formatLabels formats labels as {a="1",b="2"}, sorted by name, with one more at the
 // end if it is given.
-func labels(m map[string]string, more ...string) string {
+func formatLabels(m map[string]string, extra ...string) string {
 	var parts []string
 	for k, v := range m {
 		parts = append(parts, k+"="+strconv.Quote(v))
 	}
 	slices.Sort(parts)
-	if len(more) > 0 {
-		parts = append(parts, more[0]+"="+strconv.Quote(more[1]))
+	if len(extra) > 0 {
+		parts = append(parts, extra[0]+"="+strconv.Quote(extra[1]))
 	}
 	if len(parts) == 0 {
 		return ""
@@ -175,49 +175,49 @@ func labels(m map[string]string, more ...string) string {
 	return "{" + strings.Join(parts, ",") + "}"
 }
 
-// tallies measure the requests to a route, by method. The tally of a method is
+// routeStats measure the requests to a route, by method. The tally of a method is
 // created at its first request.
-type tallies [len(talliedMethods)]atomic.Pointer[tally]
+type routeStats [len(trackedMethods)]atomic.Pointer[methodStats]
 
-// talliedMethods are the methods that are counted separately. HEAD counts as
+// trackedMethods are the methods that are counted separately. HEAD counts as
 // GET. The last entry counts all other methods.
-var talliedMethods = [...]string{http.MethodGet, http.MethodPut, http.MethodDelete, http.MethodPost, "other"}
+var trackedMethods = [...]string{http.MethodGet, http.MethodPut, http.MethodDelete, http.MethodPost, "other"}
 
-// tally measures the requests to a route with one method.
-type tally struct {
-	times    metric.Distribution // of the requests that were not asked to wait
-	statuses [len(talliedStatuses)]atomic.Uint64
+// methodStats measures the requests to a route with one method.
+type methodStats struct {
+	latencies metric.Distribution // of the requests that were not asked to wait
+	statuses  [len(trackedStatuses)]atomic.Uint64
 }
 
-// talliedStatuses are the statuses that are counted separately. 0 counts
+// trackedStatuses are the statuses that are counted separately. 0 counts
 // requests that a client agent forwarded to a server. The last entry counts all
 // other statuses.
-var talliedStatuses = [...]int{200, 0, 400, 403, 404, 405, 409, 413, 429, 500, 503, -1}
+var trackedStatuses = [...]int{200, 0, 400, 403, 404, 405, 409, 413, 429, 500, 503, -1}
 
-func (t *tallies) of(method string) *tally {
-	i := slices.Index(talliedMethods[:], method)
+func (t *routeStats) forMethod(method string) *methodStats {
+	i := slices.Index(trackedMethods[:], method)
 	switch {
 	case method == http.MethodHead:
 		i = 0
 	case i < 0:
-		i = len(talliedMethods) - 1
+		i = len(trackedMethods) - 1
 	}
-	if at := t[i].Load(); at != nil {
-		return at
+	if stats := t[i].Load(); stats != nil {
+		return stats
 	}
-	t[i].CompareAndSwap(nil, new(tally))
+	t[i].CompareAndSwap(nil, new(methodStats))
 	return t[i].Load()
 }
 
-// note counts a request with its status and duration.
-func (t *tally) note(status int, took time.Duration, waited bool) {
-	i := slices.Index(talliedStatuses[:], status)
+// record counts a request with its status and duration.
+func (t *methodStats) record(status int, elapsed time.Duration, waited bool) {
+	i := slices.Index(trackedStatuses[:], status)
 	if i < 0 {
-		i = len(talliedStatuses) - 1
+		i = len(trackedStatuses) - 1
 	}
 	t.statuses[i].Add(1)
 	if !waited {
-		t.times.Add(took)
+		t.latencies.Add(elapsed)
 	}
 }
 
@@ -230,16 +230,16 @@ func (r *route) addMetrics(m *Metrics) {
 	if strings.HasSuffix(path, ".") {
 		path += "_"
 	}
-	for i, method := range talliedMethods {
-		t := r.tallies[i].Load()
+	for i, method := range trackedMethods {
+		t := r.stats[i].Load()
 		if t == nil {
 			continue
 		}
-		at := map[string]string{"method": method, "path": path}
-		if s := Times("consul.api.http", &t.times, at); s.Count > 0 {
+		routeLabels := map[string]string{"method": method, "path": path}
+		if s := Times("consul.api.http", &t.latencies, routeLabels); s.Count > 0 {
 			m.Samples = append(m.Samples, s)
 		}
-		for j, status := range talliedStatuses {
+		for j, status := range trackedStatuses {
 			n := t.statuses[j].Load()
 			if n == 0 {
 				continue

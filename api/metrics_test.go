@@ -13,7 +13,7 @@ import (
 	"praetor/api/apitest"
 )
 
-func TestMetricsAreStreamedUntilTheClientGoes(t *testing.T) {
+func TestMetricsAreStreamedUntilClientDisconnects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()})
 		ctx, cancel := context.WithTimeout(t.Context(), 25*time.Second)

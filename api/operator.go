@@ -19,9 +19,9 @@ const raftProtocol = "3"
 // operatorRoutes are the routes with which an operator manages Raft.
 func (a *API) operatorRoutes() []route {
 	return []route{
-		{path: "/v1/operator/raft/configuration", to: anyone, methods: []method{{"GET", "", operatorRead, a.raftConfiguration}}},
-		{path: "/v1/operator/raft/peer", to: anyone, methods: []method{{"DELETE", "id address", operatorWrite, a.raftRemovePeer}}},
-		{path: "/v1/operator/raft/transfer-leader", to: anyone, methods: []method{
+		{path: "/v1/operator/raft/configuration", audience: anyone, methods: []method{{"GET", "", operatorRead, a.raftConfiguration}}},
+		{path: "/v1/operator/raft/peer", audience: anyone, methods: []method{{"DELETE", "id address", operatorWrite, a.raftRemovePeer}}},
+		{path: "/v1/operator/raft/transfer-leader", audience: anyone, methods: []method{
 			{"PUT", "id", operatorWrite, a.raftTransfer},
 			{"POST", "id", operatorWrite, a.raftTransfer},
 		}},
@@ -97,10 +97,10 @@ var meshKinds = []string{"api-gateway", "connect-proxy", "ingress-gateway", "mes
 
 func (a *API) usageRoutes() []route {
 	return []route{
-		{path: "/v1/operator/usage", to: anyone, methods: []method{{"GET", "global", operatorRead, a.operatorUsage}}},
-		{path: "/v1/operator/wan", to: anyone, leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorWAN}}},
-		{path: "/v1/operator/datacenters", to: anyone, leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorDatacenters}}},
-		{path: "/v1/operator/datacenter/accept/", to: anyone, leaderless: true, methods: []method{{"PUT", "cluster", operatorOrRecovery, a.acceptDatacenter}}},
+		{path: "/v1/operator/usage", audience: anyone, methods: []method{{"GET", "global", operatorRead, a.operatorUsage}}},
+		{path: "/v1/operator/wan", audience: anyone, leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorWAN}}},
+		{path: "/v1/operator/datacenters", audience: anyone, leaderless: true, methods: []method{{"GET", "", operatorRead, a.operatorDatacenters}}},
+		{path: "/v1/operator/datacenter/accept/", audience: anyone, leaderless: true, methods: []method{{"PUT", "cluster", operatorOrRecovery, a.acceptDatacenter}}},
 	}
 }
 
@@ -112,8 +112,8 @@ func (a *API) operatorUsage(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.setReadHeaders(c, v.Shown())
-	all := Usage{Usage: map[string]ServiceUsage{a.cfg.Datacenter: usageShape(v.Catalog.Usage())}}
+	a.setReadHeaders(c, v.ClientIndex())
+	all := Usage{Usage: map[string]ServiceUsage{a.cfg.Datacenter: toServiceUsage(v.Catalog.Usage())}}
 	if c.q.flag("global") && a.cfg.Datacenters != nil {
 		for _, dc := range a.cfg.Datacenters.Names() {
 			if dc != a.cfg.Datacenter && !a.addUsage(c, dc, &all) {
@@ -137,12 +137,12 @@ func (a *API) addUsage(c *call, datacenter string, all *Usage) bool {
 	query.Set("dc", datacenter)
 	r.Method, r.URL.RawQuery = http.MethodGet, query.Encode()
 	r.Header.Del("Accept-Encoding")
-	answer := &fetched{header: http.Header{}}
-	h.ServeHTTP(answer, r)
-	return answer.status == http.StatusOK && json.Unmarshal(answer.body, all) == nil // adds to the map
+	resp := &bufferedResponse{header: http.Header{}}
+	h.ServeHTTP(resp, r)
+	return resp.status == http.StatusOK && json.Unmarshal(resp.body, all) == nil // adds to the map
 }
 
-func usageShape(u catalog.Usage) ServiceUsage {
+func toServiceUsage(u catalog.Usage) ServiceUsage {
 	out := ServiceUsage{
 		Services: u.Services, ServiceInstances: u.Instances, Nodes: u.Nodes,
 		ConnectServiceInstances:  map[string]int{"connect-native": 0},
@@ -158,8 +158,8 @@ func usageShape(u catalog.Usage) ServiceUsage {
 // statusRoutes are the routes about the servers. They need no leader.
 func (a *API) statusRoutes() []route {
 	return []route{
-		{path: "/v1/status/leader", to: anyone, methods: []method{{"GET", "", nothing, a.statusLeader}}},
-		{path: "/v1/status/peers", to: anyone, methods: []method{{"GET", "", nothing, a.statusPeers}}},
+		{path: "/v1/status/leader", audience: anyone, methods: []method{{"GET", "", public, a.statusLeader}}},
+		{path: "/v1/status/peers", audience: anyone, methods: []method{{"GET", "", public, a.statusPeers}}},
 	}
 }
 

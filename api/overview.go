@@ -49,23 +49,23 @@ type GossipMember struct {
 // Consul's page has them too.
 func (a *API) overviewRoutes() []route {
 	return []route{
-		{path: "/v1/internal/ui/services", to: anyone, methods: []method{{"GET", "filter", instanceRows, a.serviceOverview}}},
-		{path: "/v1/internal/ui/nodes", to: anyone, methods: []method{{"GET", "filter", instanceRows, a.nodeOverview}}},
-		{path: "/v1/internal/ui/gossip", to: anyone, local: true, travels: true, methods: []method{{"GET", "", nodeRows, a.gossipOverview}}},
+		{path: "/v1/internal/ui/services", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.serviceOverview}}},
+		{path: "/v1/internal/ui/nodes", audience: anyone, methods: []method{{"GET", "filter", perInstanceRead, a.nodeOverview}}},
+		{path: "/v1/internal/ui/gossip", audience: anyone, local: true, crossDC: true, methods: []method{{"GET", "", perNodeRead, a.gossipOverview}}},
 	}
 }
 
 // serviceOverview counts the instances that pass ?filter, which has the fields of
 // /v1/health/service/. Services without one are left out.
 func (a *API) serviceOverview(c *call) (any, error) {
-	keep, err := filterOf(c, entryFields)
+	keep, err := parseFilter(c, entryFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		list, index := v.Catalog.AllInstances(w)
 		byName := map[string]*ServiceOverview{}
-		for _, i := range visible(c, list, c.who.SeesInstance) {
+		for _, i := range filterByACL(c, list, c.caller.SeesInstance) {
 			if !keep(i) {
 				continue
 			}
@@ -77,18 +77,18 @@ func (a *API) serviceOverview(c *call) (any, error) {
 			s.InstanceCount++
 			s.Tags = append(s.Tags, i.Service.Tags...)
 			s.Nodes = append(s.Nodes, i.Node.Node)
-			warned, failed := s.ChecksWarning, s.ChecksCritical
+			prevWarning, prevCritical := s.ChecksWarning, s.ChecksCritical
 			for _, k := range i.Checks {
 				countCheck(k, &s.ChecksPassing, &s.ChecksWarning, &s.ChecksCritical)
 			}
 			switch {
-			case s.ChecksCritical > failed:
+			case s.ChecksCritical > prevCritical:
 				s.InstancesCritical++
-			case s.ChecksWarning > warned:
+			case s.ChecksWarning > prevWarning:
 				s.InstancesWarning++
 			}
 		}
-		return mapped(slices.Sorted(maps.Keys(byName)), func(name string) ServiceOverview {
+		return mapSlice(slices.Sorted(maps.Keys(byName)), func(name string) ServiceOverview {
 			s := *byName[name]
 			slices.Sort(s.Tags)
 			slices.Sort(s.Nodes)
@@ -101,32 +101,32 @@ func (a *API) serviceOverview(c *call) (any, error) {
 // nodeOverview lists the nodes that pass ?filter, which has the fields of
 // /v1/catalog/nodes.
 func (a *API) nodeOverview(c *call) (any, error) {
-	keep, err := filterOf(c, nodeFields)
+	keep, err := parseFilter(c, nodeFields)
 	if err != nil {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		all, index := v.Catalog.Nodes(w)
-		nodes := kept(visible(c, all, c.who.SeesNode), keep)
-		instances, instancesAt := v.Catalog.AllInstances(w)
-		checks, checksAt := v.Catalog.ChecksInState(catalog.AnyState, w)
+		nodes := filterSlice(filterByACL(c, all, c.caller.SeesNode), keep)
+		instances, instancesIndex := v.Catalog.AllInstances(w)
+		checks, checksIndex := v.Catalog.ChecksInState(catalog.AnyState, w)
 		byName := make(map[string]*NodeOverview, len(nodes))
-		list := mapped(nodes, func(n *catalog.Node) *NodeOverview {
-			o := &NodeOverview{Node: nodeShape(n)}
+		list := mapSlice(nodes, func(n *catalog.Node) *NodeOverview {
+			o := &NodeOverview{Node: toAPINode(n)}
 			byName[n.Node] = o
 			return o
 		})
-		for _, i := range visible(c, instances, c.who.SeesInstance) {
+		for _, i := range filterByACL(c, instances, c.caller.SeesInstance) {
 			if o := byName[i.Node.Node]; o != nil {
 				o.InstanceCount++
 			}
 		}
-		for _, k := range visible(c, checks, c.who.SeesCheck) {
+		for _, k := range filterByACL(c, checks, c.caller.SeesCheck) {
 			if o := byName[k.Node]; o != nil {
 				countCheck(k, &o.ChecksPassing, &o.ChecksWarning, &o.ChecksCritical)
 			}
 		}
-		return list, max(index, instancesAt, checksAt)
+		return list, max(index, instancesIndex, checksIndex)
 	})
 }
 
@@ -143,5 +143,5 @@ func countCheck(k *catalog.Check, passing, warning, critical *int) {
 }
 
 func (a *API) gossipOverview(c *call) (any, error) {
-	return kept(a.cfg.Gossip(c.r.Context()), func(m GossipMember) bool { return c.shows(c.seesNode(m.Name)) }), nil
+	return filterSlice(a.cfg.Gossip(c.r.Context()), func(m GossipMember) bool { return c.recordFiltered(c.canReadNode(m.Name)) }), nil
 }

@@ -18,23 +18,23 @@ import (
 	"praetor/internal/state"
 )
 
-// form is the syntax of a query parameter's value.
-type form uint8
+// paramType is the syntax of a query parameter's value.
+type paramType uint8
 
 const (
-	text     form = iota
-	flag          // ?name or ?name=true; ?name=false is the same as no parameter
-	boolean       // ?name=true or ?name=false; the value is required
-	number        // an unsigned 64-bit integer
-	duration      // "10s", "5m"
-	pair          // key:value; may be repeated
-	only          // "default" or no value, where only the default exists
+	text        paramType = iota
+	flag                  // ?name or ?name=true; ?name=false is the same as no parameter
+	boolean               // ?name=true or ?name=false; the value is required
+	number                // an unsigned 64-bit integer
+	duration              // "10s", "5m"
+	pair                  // key:value; may be repeated
+	defaultOnly           // "default" or no value, where only the default exists
 )
 
 // parameters are all query parameters of Consul's API, and our own ?changes. A
 // parameter that is not in this table is ignored, as in Consul, unless it looks
 // like a misspelling.
-var parameters = map[string]form{
+var parameters = map[string]paramType{
 	"acquire": text, "address": text, "cas": number, "changes": flag, "cluster": text, "connect": flag, "enable": boolean, "filter": text, "flags": number,
 	"format": text, "global": flag, "hash": text, "id": text, "keys": flag, "limit": number, "local-only": flag,
 	"logjson": flag, "loglevel": text,
@@ -51,11 +51,11 @@ var parameters = map[string]form{
 	// that was never cached is fresher than ?cached allows. The default
 	// namespace and partition are the only ones.
 	"cached": flag, "consistent": flag, "datacenter": text, "dc": text, "index": number, "leader": flag,
-	"max_stale": duration, "ns": only, "partition": only, "peer": only, "pretty": flag, "stale": flag,
+	"max_stale": duration, "ns": defaultOnly, "partition": defaultOnly, "peer": defaultOnly, "pretty": flag, "stale": flag,
 	"token": text, "wait": duration,
 }
 
-const everywhere = "cached consistent datacenter dc index leader max_stale ns partition peer pretty stale token wait"
+const commonParams = "cached consistent datacenter dc index leader max_stale ns partition peer pretty stale token wait"
 
 // mayBeBlank lists the numbers and durations whose value may be empty, which
 // means the same as no parameter. A script that keeps the last index in a
@@ -63,23 +63,23 @@ const everywhere = "cached consistent datacenter dc index leader max_stale ns pa
 // write with an empty ?cas is refused.
 const mayBeBlank = "index limit max_stale relay-factor wait"
 
-// narrowsNothing lists the parameters without which a request deletes no more
+// ignorableOnDelete lists the parameters without which a request deletes no more
 // than with them.
-const narrowsNothing = "connect format global hash merge-central-config near pretty raw relay-factor"
+const ignorableOnDelete = "connect format global hash merge-central-config near pretty raw relay-factor"
 
-// protectsData lists the parameters without which a write could replace a value that
+// writeGuards lists the parameters without which a write could replace a value that
 // it was meant to leave alone.
-const protectsData = "acquire cas datacenter dc release"
+const writeGuards = "acquire cas datacenter dc release"
 
 // expected describes each form, for the error about a value that does not have
 // it.
-var expected = map[form]string{
-	flag:     "true or false, or no value for true",
-	boolean:  "true or false",
-	number:   "a number between 0 and 18446744073709551615",
-	duration: "a duration such as 10s or 5m",
-	pair:     "a pair such as key:value",
-	only:     "default or nothing, as there are no namespaces, partitions and peers here",
+var expected = map[paramType]string{
+	flag:        "true or false, or no value for true",
+	boolean:     "true or false",
+	number:      "a number between 0 and 18446744073709551615",
+	duration:    "a duration such as 10s or 5m",
+	pair:        "a pair such as key:value",
+	defaultOnly: "default or nothing, as there are no namespaces, partitions and peers here",
 }
 
 // query is the checked query string of a request.
@@ -104,22 +104,22 @@ func parseQuery(raw string, m method, deletes bool) (query, error) {
 	q := query{values: values}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		_, known := parameters[name]
-		meant := ""
+		suggestion := ""
 		if !known {
-			meant = misspelling(name, m)
+			suggestion = suggestParam(name, m)
 		}
 		switch {
-		case lists(everywhere, name) || lists(m.accepts, name):
-			if err := checkValues(name, values[name], deletes && lists(m.accepts, name)); err != nil {
+		case containsWord(commonParams, name) || containsWord(m.params, name):
+			if err := checkValues(name, values[name], deletes && containsWord(m.params, name)); err != nil {
 				return query{}, err
 			}
-		case meant != "" && (reads(m.name) || !deletes && !lists(protectsData, meant)):
-			q.ignored = append(q.ignored, fmt.Sprintf("?%s, did you mean ?%s", name, meant))
-		case meant != "":
-			return query{}, Invalidf("Unknown parameter %.40q, did you mean %q?", name, meant)
-		case known && deletes && !lists(narrowsNothing, name):
+		case suggestion != "" && (isRead(m.name) || !deletes && !containsWord(writeGuards, suggestion)):
+			q.ignored = append(q.ignored, fmt.Sprintf("?%s, did you mean ?%s", name, suggestion))
+		case suggestion != "":
+			return query{}, Invalidf("Unknown parameter %.40q, did you mean %q?", name, suggestion)
+		case known && deletes && !containsWord(ignorableOnDelete, name):
 			return query{}, Invalidf("Parameter %q is not supported here: %s takes %s",
-				name, m.name, cmp.Or(strings.ReplaceAll(m.accepts, " ", ", "), "no parameters of its own"))
+				name, m.name, cmp.Or(strings.ReplaceAll(m.params, " ", ", "), "no parameters of its own"))
 		case known:
 			q.ignored = append(q.ignored, "?"+name)
 		}
@@ -128,14 +128,14 @@ func parseQuery(raw string, m method, deletes bool) (query, error) {
 	return q, err
 }
 
-// outsideNamespaces matches the paths about agents and servers, which are the
+// namespacelessPaths matches the paths about agents and servers, which are the
 // same in every namespace.
-var outsideNamespaces = regexp.MustCompile(`^/v1/(status/|operator/|coordinate/|catalog/datacenters|agent/(members|self|host|version|metrics|monitor|reload|join))`)
+var namespacelessPaths = regexp.MustCompile(`^/v1/(status/|operator/|coordinate/|catalog/datacenters|agent/(members|self|host|version|metrics|monitor|reload|join))`)
 
 // withoutNamespace returns the query string, without ?ns if the path is outside
 // of namespaces. With $CONSUL_NAMESPACE, clients add it to every request.
 func withoutNamespace(u *url.URL) string {
-	if !strings.Contains(u.RawQuery, "ns=") || !outsideNamespaces.MatchString(u.Path) {
+	if !strings.Contains(u.RawQuery, "ns=") || !namespacelessPaths.MatchString(u.Path) {
 		return u.RawQuery
 	}
 	return strings.Join(slices.DeleteFunc(strings.Split(u.RawQuery, "&"), func(p string) bool { return strings.HasPrefix(p, "ns=") }), "&")
@@ -144,40 +144,40 @@ func withoutNamespace(u *url.URL) string {
 // checkValues checks the values of a parameter. A flag may have any, as in
 // Consul: Python, for example, sends one without a value as ?recurse=None. Only
 // if exact is true must it say clearly whether it is meant.
-func checkValues(name string, values []string, exact bool) error {
+func checkValues(name string, values []string, strict bool) error {
 	f := parameters[name]
 	for _, v := range values {
-		if !f.admits(v, exact) && (v != "" || !lists(mayBeBlank, name)) {
+		if !f.accepts(v, strict) && (v != "" || !containsWord(mayBeBlank, name)) {
 			return Invalidf("Invalid value %q for parameter %q: expected %s", v, name, expected[f])
 		}
 	}
 	return nil
 }
 
-// misspelling returns the parameter of the method that an unknown name most
+// suggestParam returns the parameter of the method that an unknown name most
 // likely stands for, or "". It is stricter than the suggestions in other
 // errors, because people add parameters of their own, such as ?ts and ?user,
 // for caches and proxies.
-func misspelling(name string, m method) string {
-	most := 0
+func suggestParam(name string, m method) string {
+	maxDistance := 0
 	switch {
 	case len(name) >= 6:
-		most = 2
+		maxDistance = 2
 	case len(name) >= 4:
-		most = 1
+		maxDistance = 1
 	}
-	names := strings.Fields(m.accepts + " " + everywhere)
-	plain := func(s string) string { return strings.ReplaceAll(apitypes.Fold(s), "-", "") }
-	meant := spelling.Within(most, plain(name), names, plain)
-	if meant == "" && len(name) >= 3 { // ?csa has the same letters as ?cas
-		letters := func(s string) string { return string(slices.Sorted(slices.Values([]byte(plain(s))))) }
-		meant = spelling.Within(0, letters(name), names, letters)
+	names := strings.Fields(m.params + " " + commonParams)
+	normalize := func(s string) string { return strings.ReplaceAll(apitypes.Fold(s), "-", "") }
+	suggestion := spelling.Within(maxDistance, normalize(name), names, normalize)
+	if suggestion == "" && len(name) >= 3 { // ?csa has the same letters as ?cas
+		letters := func(s string) string { return string(slices.Sorted(slices.Values([]byte(normalize(s))))) }
+		suggestion = spelling.Within(0, letters(name), names, letters)
 	}
-	return meant
+	return suggestion
 }
 
-// unknown returns the name of a parameter that is ignored, or "".
-func (q query) unknown() string {
+// firstUnknown returns the name of a parameter that is ignored, or "".
+func (q query) firstUnknown() string {
 	for _, name := range slices.Sorted(maps.Keys(q.values)) {
 		if _, known := parameters[name]; !known {
 			return name
@@ -186,16 +186,16 @@ func (q query) unknown() string {
 	return ""
 }
 
-// admits reports whether v has this form. Only an exact flag has one.
-func (f form) admits(v string, exact bool) bool {
+// accepts reports whether v has this form. Only an exact flag has one.
+func (f paramType) accepts(v string, strict bool) bool {
 	var err error
 	switch f {
 	case flag:
-		_, clear := truth(v)
-		return clear || !exact
+		_, recognized := parseFlag(v)
+		return recognized || !strict
 	case boolean:
-		_, clear := truth(v)
-		return clear && v != ""
+		_, recognized := parseFlag(v)
+		return recognized && v != ""
 	case number:
 		_, err = strconv.ParseUint(v, 10, 64)
 	case duration:
@@ -204,7 +204,7 @@ func (f form) admits(v string, exact bool) bool {
 		if d < 0 {
 			return false
 		}
-	case only:
+	case defaultOnly:
 		return v == "" || v == "default"
 	case pair:
 		key, _, ok := strings.Cut(v, ":")
@@ -251,13 +251,13 @@ func (q query) flag(name string) bool {
 	if !q.has(name) {
 		return false
 	}
-	on, _ := truth(q.text(name))
+	on, _ := parseFlag(q.text(name))
 	return on
 }
 
-// truth returns what the value of a flag means. Whatever does not mean false
+// parseFlag returns what the value of a flag means. Whatever does not mean false
 // means true; clear reports whether a person would say so, too.
-func truth(v string) (on, clear bool) {
+func parseFlag(v string) (on, recognized bool) {
 	switch strings.ToLower(v) {
 	case "0", "f", "false", "n", "no", "off":
 		return false, true
@@ -285,9 +285,9 @@ func (q query) duration(name string) time.Duration {
 	return d
 }
 
-// lists reports whether a list of words, separated by spaces, contains the
+// containsWord reports whether a list of words, separated by spaces, contains the
 // word.
-func lists(words, word string) bool {
+func containsWord(words, word string) bool {
 	for w := range strings.SplitSeq(words, " ") {
 		if w == word {
 			return true
@@ -313,14 +313,14 @@ var entryFields = filter.Schema[catalog.Instance]{
 	"Checks":  filter.Each(func(i catalog.Instance) []*catalog.Check { return i.Checks }, checkFields),
 }
 
-// filterOf returns the request's ?filter as a function. Without a filter, every
+// parseFilter returns the request's ?filter as a function. Without a filter, every
 // element passes.
-func filterOf[T any](c *call, fields filter.Schema[T]) (func(T) bool, error) {
-	text := c.q.text("filter")
-	if text == "" {
+func parseFilter[T any](c *call, fields filter.Schema[T]) (func(T) bool, error) {
+	expr := c.q.text("filter")
+	if expr == "" {
 		return func(T) bool { return true }, nil
 	}
-	keep, err := filter.New(text, fields)
+	keep, err := filter.New(expr, fields)
 	if err != nil {
 		return nil, Invalidf("Invalid filter %v", err)
 	}

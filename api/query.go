@@ -23,9 +23,9 @@ const queryPath = "/v1/query/"
 // or an ID or name followed by /execute or /explain.
 func (a *API) queryRoutes() []route {
 	return []route{
-		{path: "/v1/query", to: anyone, methods: []method{{"GET", "", queryRows, a.queryList}, {"POST", "", newQueryWrite, a.queryCreate}}},
-		{path: queryPath, to: anyone, methods: []method{
-			{"GET", "near limit", queryRead, a.queryGet}, {"PUT", "", oldQueryWrite, a.queryUpdate}, {"DELETE", "", oldQueryWrite, a.queryDelete},
+		{path: "/v1/query", audience: anyone, methods: []method{{"GET", "", perQueryRead, a.queryList}, {"POST", "", newQueryWrite, a.queryCreate}}},
+		{path: queryPath, audience: anyone, methods: []method{
+			{"GET", "near limit", queryRead, a.queryGet}, {"PUT", "", existingQueryWrite, a.queryUpdate}, {"DELETE", "", existingQueryWrite, a.queryDelete},
 		}},
 	}
 }
@@ -36,7 +36,7 @@ type queryID struct{ ID string }
 func (a *API) queryList(c *call) (any, error) {
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		list, index := v.Catalog.Queries(w)
-		return mapped(visible(c, list, c.seesQuery), c.queryShape), index
+		return mapSlice(filterByACL(c, list, c.canReadQuery), c.redactQuery), index
 	})
 }
 
@@ -68,14 +68,14 @@ func (a *API) queryUpdate(c *call) (any, error) {
 	if err := checkQuery(q); err != nil {
 		return nil, err
 	}
-	return nil, queryWritten(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpUpdateQuery, Query: q})))
+	return nil, queryWriteError(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpUpdateQuery, Query: q})))
 }
 
 func (a *API) queryDelete(c *call) (any, error) {
 	if err := a.checkQueryToChange(c); err != nil {
 		return nil, err
 	}
-	return nil, queryWritten(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: c.rest})))
+	return nil, queryWriteError(a.write(c, state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: c.rest})))
 }
 
 // checkQueryID refuses an ID in the path that no query can have.
@@ -92,7 +92,7 @@ func checkQueryID(c *call) error {
 // checkQueryToChange is checkQueryID for a write. No right was checked for a query
 // that does not exist, so nothing goes into the log for it.
 func (a *API) checkQueryToChange(c *call) error {
-	if q, _ := a.cfg.Store.View().Catalog.Query(c.rest, nil); q == nil && c.who != nil {
+	if q, _ := a.cfg.Store.View().Catalog.Query(c.rest, nil); q == nil && c.caller != nil {
 		return cmp.Or(checkQueryID(c), errNoQuery)
 	}
 	return checkQueryID(c)
@@ -100,8 +100,8 @@ func (a *API) checkQueryToChange(c *call) error {
 
 var errNoQuery = Missingf("%v", catalog.ErrNoQuery)
 
-// queryWritten returns an error if a write found no query to change.
-func queryWritten(ok bool, err error) error {
+// queryWriteError returns an error if a write found no query to change.
+func queryWriteError(ok bool, err error) error {
 	if err == nil && !ok {
 		return errNoQuery
 	}
@@ -125,10 +125,10 @@ func (a *API) queryGet(c *call) (any, error) {
 		if q == nil {
 			return nil, index
 		}
-		if err := c.who.Require(onQuery(q, acl.Read)...); err != nil {
-			return refusal{err}, index
+		if err := c.caller.Require(queryRequests(q, acl.Read)...); err != nil {
+			return abortRead{err}, index
 		}
-		return []*catalog.Query{c.queryShape(q)}, index
+		return []*catalog.Query{c.redactQuery(q)}, index
 	})
 	if value == nil && err == nil {
 		err = errNoQuery
@@ -138,11 +138,11 @@ func (a *API) queryGet(c *call) (any, error) {
 
 // queryExplain answers the query that a name resolves to.
 func (a *API) queryExplain(c *call, name string) (any, error) {
-	q, _, err := a.resolve(c, name)
+	q, _, err := a.resolveQuery(c, name)
 	if err != nil {
 		return nil, err
 	}
-	return QueryExplanation{Query: c.queryShape(q)}, c.who.Require(onQuery(q, acl.Read)...)
+	return QueryExplanation{Query: c.redactQuery(q)}, c.caller.Require(queryRequests(q, acl.Read)...)
 }
 
 // HeaderIncomplete marks the empty result of a prepared query that could not ask all
@@ -153,20 +153,20 @@ const HeaderIncomplete = "X-Praetor-Incomplete"
 // not block: the order changes each time, and there is no way to wait for
 // changes in another datacenter.
 func (a *API) queryExecute(c *call, name string) (any, error) {
-	q, v, err := a.resolve(c, name)
+	q, v, err := a.resolveQuery(c, name)
 	if err != nil {
 		return nil, err
 	}
-	token, who := access.CredentialOf(c.r).OrOf(q), c.who
-	if who != nil && q.Token != "" {
-		if who, err = a.cfg.Access.Caller(c.r.Context(), token, nil); err != nil {
+	token, caller := access.CredentialOf(c.r).ForQuery(q), c.caller
+	if caller != nil && q.Token != "" {
+		if caller, err = a.cfg.Access.Caller(c.r.Context(), token, nil); err != nil {
 			return nil, err
 		}
 	}
 	seed := a.cfg.Seed()
-	e := v.Catalog.Execute(q, asker(c), a.cfg.Elsewhere(token.In(c.r.Context())), rand.New(rand.NewChaCha8(seed)))
+	e := v.Catalog.Execute(q, queryOrigin(c), a.cfg.Elsewhere(token.NewContext(c.r.Context())), rand.New(rand.NewChaCha8(seed)))
 	if e.Datacenter == "" { // another datacenter has applied its own rules
-		e.Instances = visible(c, e.Instances, who.SeesInstance)
+		e.Instances = filterByACL(c, e.Instances, caller.SeesInstance)
 	}
 	if limit := c.q.number("limit"); limit > 0 && limit < uint64(len(e.Instances)) {
 		e.Instances = e.Instances[:limit]
@@ -178,7 +178,7 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 		c.w.Header().Set(HeaderIncomplete, "true")
 		c.warn("a failover datacenter did not respond, so there may be instances")
 	}
-	out := QueryExecution{Service: q.Service.Service, Nodes: mapped(e.Instances, entryShape),
+	out := QueryExecution{Service: q.Service.Service, Nodes: mapSlice(e.Instances, toServiceEntry),
 		DNS: q.DNS, Datacenter: e.Datacenter, Failovers: e.Failovers}
 	if out.Datacenter == "" {
 		out.Datacenter = a.cfg.Datacenter
@@ -186,10 +186,10 @@ func (a *API) queryExecute(c *call, name string) (any, error) {
 	return out, nil
 }
 
-// resolve finds the query for a name or an ID, in the consistency mode of the
+// resolveQuery finds the query for a name or an ID, in the consistency mode of the
 // request. It also returns the view that the query was found in, and sets the
 // headers of a read.
-func (a *API) resolve(c *call, name string) (*catalog.Query, *state.View, error) {
+func (a *API) resolveQuery(c *call, name string) (*catalog.Query, *state.View, error) {
 	v, err := a.view(c)
 	if err != nil {
 		return nil, nil, err
@@ -213,10 +213,10 @@ const (
 	headerClient = "X-Praetor-Client"
 )
 
-// introduced returns the request with the two headers, unless another agent has
+// addOriginHeaders returns the request with the two headers, unless another agent has
 // already set them. A request from another datacenter has no agent here, and the
 // server that receives it must not pose as one.
-func (a *API) introduced(r *http.Request) *http.Request {
+func (a *API) addOriginHeaders(r *http.Request) *http.Request {
 	if fromOtherDatacenter(r) {
 		return r
 	}
@@ -235,8 +235,8 @@ func (a *API) introduced(r *http.Request) *http.Request {
 	return r
 }
 
-// asker reads the headers that introduced has set.
-func asker(c *call) catalog.Asker {
+// queryOrigin reads the headers that introduced has set.
+func queryOrigin(c *call) catalog.Asker {
 	addr, _ := netip.ParseAddr(c.r.Header.Get(headerClient)) // the zero Addr means unknown
 	return catalog.Asker{Near: c.q.text("near"), Node: c.r.Header.Get(headerAgent), Addr: addr}
 }
@@ -309,13 +309,13 @@ func (a *API) decodeQuery(c *call) (*catalog.Query, error) {
 		return nil, err
 	}
 	q := (*catalog.Query)(&body)
-	asks := onQuery(q, acl.Write)
-	if asks == nil && c.who != nil && c.who.Anonymous() {
-		if x, _ := a.cfg.Store.View().KV.Session(q.Session, nil); x == nil { // a stranger must not fill the servers' memory
-			asks = append(asks, acl.Query.Write(""))
+	reqs := queryRequests(q, acl.Write)
+	if reqs == nil && c.caller != nil && c.caller.Anonymous() {
+		if session, _ := a.cfg.Store.View().KV.Session(q.Session, nil); session == nil { // a stranger must not fill the servers' memory
+			reqs = append(reqs, acl.Query.Write(""))
 		}
 	}
-	return q, c.who.Require(asks...)
+	return q, c.caller.Require(reqs...)
 }
 
 // checkQuery refuses a query that the catalog would refuse in every state,

@@ -11,21 +11,21 @@ import (
 	"praetor/api/apitest"
 )
 
-// named is an agent with a name of its own.
-type named struct {
+// namedAgent is an agent with a name of its own.
+type namedAgent struct {
 	*apitest.Agent
 	name string
 }
 
-func (n named) Self() api.Self {
+func (n namedAgent) Self() api.Self {
 	self := n.Agent.Self()
 	self.Config.NodeName = n.name
 	return self
 }
 
-// TestQueryNearAgentMeansAgentThatWasAsked: near the client agent that the request
+// TestQueryNearUsesOriginatingAgentAndClient: near the client agent that the request
 // came to and not the server that answers it, and near the client's address.
-func TestQueryNearAgentMeansAgentThatWasAsked(t *testing.T) {
+func TestQueryNearUsesOriginatingAgentAndClient(t *testing.T) {
 	server := newWorld()
 	put := func(method, path, body string) {
 		t.Helper()
@@ -41,7 +41,7 @@ func TestQueryNearAgentMeansAgentThatWasAsked(t *testing.T) {
 	}
 	put("POST", "/v1/query", `{"Name": "agent", "Service": {"Service": "web", "Near": "_agent"}}`)
 	put("POST", "/v1/query", `{"Name": "ip", "Service": {"Service": "web", "Near": "_ip"}}`)
-	client := api.New(api.Config{Datacenter: "dc1", Agent: named{&apitest.Agent{}, "n3"}, Forward: server.api})
+	client := api.New(api.Config{Datacenter: "dc1", Agent: namedAgent{&apitest.Agent{}, "n3"}, Forward: server.api})
 
 	for _, test := range []struct {
 		api           *api.API

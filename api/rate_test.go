@@ -15,28 +15,28 @@ func TestBucketEnforcesRate(t *testing.T) {
 		rate := 1 + 9*rnd.Float64()
 		b := newBucket(rate)
 		now := time.Unix(1e9, 0)
-		var in []time.Time
+		var admitted []time.Time
 		for range 2000 {
 			now = now.Add(time.Duration(rnd.Int64N(int64(2 * time.Second / time.Duration(1+rnd.IntN(20))))))
 			if b.take(now) {
-				in = append(in, now)
+				admitted = append(admitted, now)
 			}
 		}
 		// Of all windows that end at j, the one that starts at i exceeds the rate the most.
 		i := 0
-		for j := range in {
-			if float64(j-i) < rate*in[j].Sub(in[i]).Seconds() {
+		for j := range admitted {
+			if float64(j-i) < rate*admitted[j].Sub(admitted[i]).Seconds() {
 				i = j
 			}
-			most := rate*rateBurst + rate*in[j].Sub(in[i]).Seconds() + 1e-6
-			if n := j - i + 1; float64(n) > most {
-				t.Fatalf("seed %d: %d within %v at %.2f a second", seed, n, in[j].Sub(in[i]), rate)
+			limit := rate*rateBurst + rate*admitted[j].Sub(admitted[i]).Seconds() + 1e-6
+			if n := j - i + 1; float64(n) > limit {
+				t.Fatalf("seed %d: %d within %v at %.2f a second", seed, n, admitted[j].Sub(admitted[i]), rate)
 			}
 		}
-		refused := b.over.Load()
+		rejected := b.exceeded.Load()
 		for range 100 {
 			now = now.Add(time.Duration(float64(time.Second)/rate) + time.Millisecond)
-			if !b.take(now) && b.over.Load() > refused+1 {
+			if !b.take(now) && b.exceeded.Load() > rejected+1 {
 				t.Fatalf("seed %d: refused below the rate", seed)
 			}
 		}

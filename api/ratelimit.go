@@ -18,29 +18,29 @@ type Rates struct {
 // quiet time. Consul uses the same number.
 const rateBurst = 10
 
-// meter enforces the limits of Rates.
-type meter struct {
+// rateLimiter enforces the limits of Rates.
+type rateLimiter struct {
 	read, write *bucket
 	rates       Rates
 }
 
-func newMeter(r Rates) *meter {
-	return &meter{read: newBucket(r.Read), write: newBucket(r.Write), rates: r}
+func newRateLimiter(r Rates) *rateLimiter {
+	return &rateLimiter{read: newBucket(r.Read), write: newBucket(r.Write), rates: r}
 }
 
 // SetRates replaces Config.Rates while the API serves requests. New limits begin with
 // a full burst and with counters of zero; the same limits change nothing.
 func (a *API) SetRates(r Rates) {
-	if m := a.meter.Load(); m == nil || m.rates != r {
-		a.meter.Store(newMeter(r))
+	if m := a.limiter.Load(); m == nil || m.rates != r {
+		a.limiter.Store(newRateLimiter(r))
 	}
 }
 
-// errRate is the answer to a request over the limit. The text is Consul's.
-var errRate = &Error{kindBusy, "rate limit exceeded, try again later or against a different server"}
+// errRateLimited is the answer to a request over the limit. The text is Consul's.
+var errRateLimited = &Error{kindBusy, "rate limit exceeded, try again later or against a different server"}
 
 // admit returns an error if a request is over the limit.
-func (m *meter) admit(method string, now func() time.Time) error {
+func (m *rateLimiter) admit(method string, now func() time.Time) error {
 	b := m.write
 	if method == http.MethodGet || method == http.MethodHead {
 		b = m.read
@@ -48,11 +48,11 @@ func (m *meter) admit(method string, now func() time.Time) error {
 	if b == nil || b.take(now()) || m.rates.Count {
 		return nil
 	}
-	return errRate
+	return errRateLimited
 }
 
 // counters returns how many requests were over each limit.
-func (m *meter) counters() (list []Sample) {
+func (m *rateLimiter) counters() (list []Sample) {
 	mode := "enforcing"
 	if m.rates.Count {
 		mode = "permissive"
@@ -62,7 +62,7 @@ func (m *meter) counters() (list []Sample) {
 		*bucket
 	}{{"global/read", m.read}, {"global/write", m.write}} {
 		if b.bucket != nil {
-			list = append(list, Count("consul.rpc.rate_limit.exceeded", b.over.Load(), map[string]string{"limit_type": b.limit, "mode": mode}))
+			list = append(list, Count("consul.rpc.rate_limit.exceeded", b.exceeded.Load(), map[string]string{"limit_type": b.limit, "mode": mode}))
 		}
 	}
 	return list
@@ -74,11 +74,11 @@ func (m *meter) counters() (list []Sample) {
 //	rate 2/s, burst 20:  20 at once, then one each half second
 type bucket struct {
 	rate, burst float64
-	over        atomic.Uint64 // requests that found no token
+	exceeded    atomic.Uint64 // requests that found no token
 
-	mu     sync.Mutex
-	tokens float64
-	at     time.Time // the time at which tokens was computed
+	mu      sync.Mutex
+	tokens  float64
+	updated time.Time // the time at which tokens was computed
 }
 
 // newBucket returns a full bucket, or nil if there is no limit.
@@ -93,12 +93,12 @@ func newBucket(rate float64) *bucket {
 func (b *bucket) take(now time.Time) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.at.IsZero() && now.After(b.at) {
-		b.tokens = min(b.burst, b.tokens+b.rate*now.Sub(b.at).Seconds())
+	if !b.updated.IsZero() && now.After(b.updated) {
+		b.tokens = min(b.burst, b.tokens+b.rate*now.Sub(b.updated).Seconds())
 	}
-	b.at = now
+	b.updated = now
 	if b.tokens < 1 {
-		b.over.Add(1)
+		b.exceeded.Add(1)
 		return false
 	}
 	b.tokens--

@@ -15,16 +15,16 @@ import (
 	"praetor/internal/state"
 )
 
-// evaluate computes an answer and its index from a view. If w is not nil, it
+// readFunc computes an answer and its index from a view. If w is not nil, it
 // must register w on everything that it reads: a change to these things, and to
 // nothing else, wakes a blocking query.
-type evaluate func(v *state.View, w *radix.Waiter) (value any, index uint64)
+type readFunc func(v *state.View, w *radix.Waiter) (value any, index uint64)
 
 // How long a blocking query waits.
 const (
-	defaultWait = 5 * time.Minute
-	maxWait     = 10 * time.Minute
-	jitterShare = 16 // at most a sixteenth of the wait is added at random
+	defaultWait   = 5 * time.Minute
+	maxWait       = 10 * time.Minute
+	jitterDivisor = 16 // at most a sixteenth of the wait is added at random
 )
 
 // read answers a read of the replicated state in the consistency mode that the
@@ -37,22 +37,22 @@ const (
 //	                              ... a write to b wakes nobody ...
 //	                              ... a write to a: evaluate again: "y" at index 9
 //	                      <---    X-Consul-Index: 9, "y"
-func (a *API) read(c *call, eval evaluate) (any, error) {
+func (a *API) read(c *call, eval readFunc) (any, error) {
 	if _, err := a.view(c); err != nil {
 		return nil, err
 	}
-	value, index, err := a.block(c, a.judged(c, eval))
-	if r, ok := value.(refusal); ok {
+	value, index, err := a.block(c, a.withAuthorization(c, eval))
+	if r, ok := value.(abortRead); ok {
 		err = r.error
 	}
-	if unsure := state.ConfirmAbsence(a.cfg.Store); unsure != nil && isEmpty(reflect.ValueOf(value)) {
-		err = cmp.Or(err, unsure)
+	if absenceErr := state.ConfirmAbsence(a.cfg.Store); absenceErr != nil && isEmpty(reflect.ValueOf(value)) {
+		err = cmp.Or(err, absenceErr)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if d, ok := value.(indexed); ok {
-		index = d.answerIndex()
+		index = d.responseIndex()
 	}
 	a.setReadHeaders(c, index)
 	return value, nil
@@ -79,26 +79,26 @@ func isEmpty(v reflect.Value) bool {
 // indexed is an answer that determines its own index: the one from which the
 // client must continue. It is at least the index of the last change of what was
 // read.
-type indexed interface{ answerIndex() uint64 }
+type indexed interface{ responseIndex() uint64 }
 
 // view passes a read through state.Gate and returns the state to read. It sets
 // c.mode to the mode in which the read is served.
 func (a *API) view(c *call) (_ *state.View, err error) {
-	mode, maxStale := a.freshness(c)
-	if c.confirmed && mode == state.Default { // the token check has just passed that barrier
+	mode, maxStale := a.readMode(c)
+	if c.passedBarrier && mode == state.Default { // the token check has just passed that barrier
 		c.mode = mode
-	} else if c.mode, err = state.Gate(c.r.Context(), a.cfg.Store, mode, maxStale); err != nil {
+	} else if c.mode, err = state.AdmitRead(c.r.Context(), a.cfg.Store, mode, maxStale); err != nil {
 		return nil, err
 	}
 	return a.cfg.Store.View(), nil
 }
 
-// freshness returns the mode that a read asks for, and its bound on staleness or 0.
+// readMode returns the mode that a read asks for, and its bound on staleness or 0.
 // A default read of the catalog or of health is a stale one if
 // Config.DiscoveryMaxStale is set.
-func (a *API) freshness(c *call) (state.ReadMode, time.Duration) {
+func (a *API) readMode(c *call) (state.ReadMode, time.Duration) {
 	maxStale := c.q.duration("max_stale")
-	if c.q.mode == state.Default && c.discovers && !c.q.flag("leader") {
+	if c.q.mode == state.Default && c.isDiscovery && !c.q.flag("leader") {
 		maxStale = a.cfg.DiscoveryMaxStale
 	}
 	if maxStale == 0 {
@@ -107,9 +107,9 @@ func (a *API) freshness(c *call) (state.ReadMode, time.Duration) {
 	return state.Stale, maxStale
 }
 
-// servedStale reports whether a read could be served now without a leader.
-func (a *API) servedStale(c *call) bool {
-	mode, maxStale := a.freshness(c)
+// canServeStale reports whether a read could be served now without a leader.
+func (a *API) canServeStale(c *call) bool {
+	mode, maxStale := a.readMode(c)
 	if mode != state.Stale || maxStale == 0 {
 		return mode == state.Stale
 	}
@@ -117,8 +117,8 @@ func (a *API) servedStale(c *call) bool {
 	return age <= maxStale
 }
 
-// discovers reports whether a path is about nodes, services and checks.
-func discovers(path string) bool {
+// isDiscoveryPath reports whether a path is about nodes, services and checks.
+func isDiscoveryPath(path string) bool {
 	return strings.HasPrefix(path, "/v1/catalog/") || strings.HasPrefix(path, "/v1/health/") || strings.HasPrefix(path, queryPath)
 }
 
@@ -130,9 +130,9 @@ func discovers(path string) bool {
 // least as new as the request. Every later view is newer, and was the newest
 // state of the cluster at some moment since the request, so the answer is
 // linearizable.
-func (a *API) block(c *call, eval evaluate) (any, uint64, error) {
+func (a *API) block(c *call, eval readFunc) (any, uint64, error) {
 	q := blocking.Query{Index: c.q.number("index")}
-	if !a.waits(c, &q) {
+	if !a.mustWait(c, &q) {
 		value, index := eval(a.cfg.Store.View(), nil)
 		return value, index, nil
 	}
@@ -144,10 +144,10 @@ func (a *API) block(c *call, eval evaluate) (any, uint64, error) {
 	err := a.await(c, func() (<-chan struct{}, bool) {
 		w.stop()
 		w = newWatch(&a.waker)
-		view, who := a.cfg.Store.View(), c.who
+		view, prevCaller := a.cfg.Store.View(), c.caller
 		value, index = eval(view, w.waiter)
-		_, refused := value.(refusal)
-		changed = refused || q.Changed(view, value, index, !sameRules(who, c.who))
+		_, aborted := value.(abortRead)
+		changed = aborted || q.Changed(view, value, index, !sameRules(prevCaller, c.caller))
 		return w.changed, changed
 	})
 	if err == nil && !changed {
@@ -159,8 +159,8 @@ func (a *API) block(c *call, eval evaluate) (any, uint64, error) {
 	return value, index, err
 }
 
-// waits reports whether a query must wait for a change.
-func (a *API) waits(c *call, q *blocking.Query) bool {
+// mustWait reports whether a query must wait for a change.
+func (a *API) mustWait(c *call, q *blocking.Query) bool {
 	action := q.Begin(c.mode, a.cfg.Store.View())
 	if action == blocking.AskLeader {
 		ctx, cancel := context.WithTimeout(c.r.Context(), blocking.LeaderTimeout)
@@ -174,19 +174,19 @@ func (a *API) waits(c *call, q *blocking.Query) bool {
 // await is the wait of a blocking query. It calls look, and calls it again
 // whenever the channel that look returned is ready. It ends when look is done
 // or ?wait is over. If the client disconnects, it returns an error.
-func (a *API) await(c *call, look func() (changed <-chan struct{}, done bool)) error {
+func (a *API) await(c *call, poll func() (changed <-chan struct{}, done bool)) error {
 	defer a.waiting.Add(-1)
 	if a.waiting.Add(1) > int64(a.cfg.MaxWaiting) {
-		return errBusyWaiting
+		return errTooManyWaiting
 	}
 	c.waited = true
-	timeout := time.NewTimer(a.waitOf(c))
+	timeout := time.NewTimer(a.waitTime(c))
 	defer timeout.Stop()
-	changed, done := look()
+	changed, done := poll()
 	for !done {
 		select {
 		case <-changed:
-			changed, done = look()
+			changed, done = poll()
 		case <-timeout.C:
 			return nil
 		case <-c.r.Context().Done():
@@ -196,15 +196,15 @@ func (a *API) await(c *call, look func() (changed <-chan struct{}, done bool)) e
 	return nil
 }
 
-// waitOf returns how long a blocking query may wait.
-func (a *API) waitOf(c *call) time.Duration {
+// waitTime returns how long a blocking query may wait.
+func (a *API) waitTime(c *call) time.Duration {
 	wait := c.q.duration("wait")
 	if wait == 0 {
 		wait = defaultWait
 	}
 	wait = min(wait, maxWait)
-	if spread := wait / jitterShare; spread > 0 {
-		wait += a.cfg.Jitter(spread)
+	if maxJitter := wait / jitterDivisor; maxJitter > 0 {
+		wait += a.cfg.Jitter(maxJitter)
 	}
 	return wait
 }
@@ -279,8 +279,8 @@ type waker struct {
 	running bool     // guarded by mu: a goroutine is working on queue
 }
 
-// wakeAtOnce is how many watches are woken before other goroutines may run.
-const wakeAtOnce = 64
+// wakeBatchSize is how many watches are woken before other goroutines may run.
+const wakeBatchSize = 64
 
 // wake notifies a watch soon. It never blocks.
 func (w *waker) wake(wt *watch) {
@@ -307,7 +307,7 @@ func (w *waker) run() {
 		}
 		for i, wt := range batch {
 			wt.changed <- struct{}{}
-			if i%wakeAtOnce == wakeAtOnce-1 {
+			if i%wakeBatchSize == wakeBatchSize-1 {
 				runtime.Gosched()
 			}
 		}

@@ -9,15 +9,15 @@ import (
 	"praetor/internal/apitypes"
 )
 
-// uuidForm matches a UUID (RFC 9562 section 4).
-var uuidForm = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
+// uuidPattern matches a UUID (RFC 9562 section 4).
+var uuidPattern = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 
-// registrationOf returns the registration for the catalog, with defaults for what
+// toRegistration returns the registration for the catalog, with defaults for what
 // was left out. What the catalog would refuse in every state is refused here,
 // before it gets into the log.
 //
 // warn is told what has no effect.
-func registrationOf(r *CatalogRegistration, datacenter string, warn func(string)) (catalog.Registration, error) {
+func toRegistration(r *CatalogRegistration, datacenter string, warn func(string)) (catalog.Registration, error) {
 	reg := catalog.Registration{
 		Node: catalog.Node{
 			ID: r.ID, Node: r.Node, Address: r.Address, Datacenter: datacenter,
@@ -28,7 +28,7 @@ func registrationOf(r *CatalogRegistration, datacenter string, warn func(string)
 	if r.Node == "" {
 		return reg, Invalidf("Must provide node: the field Node is missing or empty")
 	}
-	if r.ID != "" && !uuidForm.MatchString(r.ID) {
+	if r.ID != "" && !uuidPattern.MatchString(r.ID) {
 		return reg, Invalidf("Bad node ID %.40q: expected a UUID such as 2d9b3e6c-7a4f-4c1e-9d52-0b6f8e1a7c33, or none", r.ID)
 	}
 	if s := r.Service; s != nil && r.SkipNodeUpdate && r.Address == "" {
@@ -56,11 +56,11 @@ func registrationOf(r *CatalogRegistration, datacenter string, warn func(string)
 		if err := checkLines("Notes", c.Notes); err != nil {
 			return reg, err
 		}
-		if err := checkStatus(&c.Status); err != nil {
+		if err := normalizeStatus(&c.Status); err != nil {
 			warn(err.Error() + "; it counts as critical")
 			c.Status = catalog.Critical
 		}
-		c.Output, c.Type = clip(c.Output), cmp.Or(c.Type, apitypes.CheckType(c.Definition))
+		c.Output, c.Type = truncateOutput(c.Output), cmp.Or(c.Type, apitypes.CheckType(c.Definition))
 		reg.Checks = append(reg.Checks, catalog.Check(c))
 	}
 	reg = reg.Normalize()
@@ -70,24 +70,24 @@ func registrationOf(r *CatalogRegistration, datacenter string, warn func(string)
 	return reg, nil
 }
 
-// checkServiceDefinition refuses a definition that is wrong for every agent. The agent itself
+// validateServiceDefinition refuses a definition that is wrong for every agent. The agent itself
 // checks the rest.
-func checkServiceDefinition(d *ServiceDefinition) error {
+func validateServiceDefinition(d *ServiceDefinition) error {
 	if d.Name == "" {
 		return Invalidf("Missing service name: the field Name is missing or empty")
 	}
 	err := cmp.Or(checkPort(d.Port), checkAddresses(d.Address, d.TaggedAddresses), checkMeta(d.Meta))
 	for i := range d.Checks {
-		err = cmp.Or(err, checkStatus(&d.Checks[i].Status), checkLines("Notes", d.Checks[i].Notes))
+		err = cmp.Or(err, normalizeStatus(&d.Checks[i].Status), checkLines("Notes", d.Checks[i].Notes))
 	}
 	return err
 }
 
-func checkCheckDefinition(d *CheckDefinition) error {
+func validateCheckDefinition(d *CheckDefinition) error {
 	if d.Name == "" && d.ID == "" {
 		return Invalidf("Missing check name: the field Name is missing or empty")
 	}
-	return cmp.Or(checkStatus(&d.Status), checkLines("Notes", d.Notes))
+	return cmp.Or(normalizeStatus(&d.Status), checkLines("Notes", d.Notes))
 }
 
 func checkPort(port int) error {
@@ -97,9 +97,9 @@ func checkPort(port int) error {
 	return nil
 }
 
-// checkStatus turns a status to lower case, and refuses an unknown one. ""
+// normalizeStatus turns a status to lower case, and refuses an unknown one. ""
 // means the default.
-func checkStatus(status *string) error {
+func normalizeStatus(status *string) error {
 	switch lower := strings.ToLower(*status); lower {
 	case "", catalog.Passing, catalog.Warning, catalog.Critical:
 		*status = lower

@@ -12,23 +12,23 @@ type handler func(*call) (any, error)
 
 // method is what one HTTP method does on a path.
 type method struct {
-	name    string // "GET", "PUT" or "DELETE"
-	accepts string // the query parameters of this method, separated by spaces
-	need    *need
-	do      handler
+	name       string // "GET", "PUT" or "DELETE"
+	params     string // the query parameters of this method, separated by spaces
+	permission *permission
+	handle     handler
 }
 
 // route describes a path.
 type route struct {
 	path       string   // "/v1/status/leader", or a prefix that ends in "/"
-	to         audience // who is served
+	audience   audience // who is served
 	local      bool     // every agent answers it; other routes need the Store
 	global     bool     // the answer is about all datacenters: ?dc= has no effect
-	travels    bool     // with another ?dc=, an agent there answers, although it is local
+	crossDC    bool     // with another ?dc=, an agent there answers, although it is local
 	deletes    bool     // its PUT deletes what the request names, as every DELETE does
 	leaderless bool     // it is answered without a leader, even without ?stale
 	methods    []method
-	tallies    *tallies // count the requests for this route
+	stats      *routeStats // count the requests for this route
 }
 
 // method returns what the HTTP method does here. HEAD is GET without the body,
@@ -70,7 +70,7 @@ type router struct {
 func newRouter(groups ...[]route) router {
 	rt := router{exact: map[string]*route{}, prefixes: map[string]*route{}}
 	for _, r := range slices.Concat(groups...) {
-		r.tallies = new(tallies)
+		r.stats = new(routeStats)
 		rt.all = append(rt.all, &r)
 		rt.exact[r.path] = &r
 	}
@@ -111,7 +111,7 @@ func (rt *router) find(path string) (r *route, rest string) {
 	return nil, ""
 }
 
-// tidied returns the request without the slashes that are too many before what
+// cleanPath returns the request without the slashes that are too many before what
 // its path names. They come from a base address that ends in a slash, or from a
 // name that begins with one. Consul redirects such requests, and many clients
 // do not follow. Keys keep their slashes (see kvGet), and so does what is
@@ -119,21 +119,21 @@ func (rt *router) find(path string) (r *route, rest string) {
 //
 //	//v1/kv/a//b              /v1/kv/a//b
 //	/v1/health/service//web   /v1/health/service/web
-func (rt *router) tidied(r *http.Request) *http.Request {
+func (rt *router) cleanPath(r *http.Request) *http.Request {
 	if !hasDoubleSlash(r) {
 		return r
 	}
 	u := *r.URL
 	for u.RawPath = ""; ; {
 		route, rest := rt.find(u.Path)
-		at := strings.Index(u.Path, "//")
-		if route != nil && (at < 0 || route.path == kvPath || route.deletes || !strings.HasPrefix(rest, "/")) {
+		i := strings.Index(u.Path, "//")
+		if route != nil && (i < 0 || route.path == kvPath || route.deletes || !strings.HasPrefix(rest, "/")) {
 			break
 		}
-		if at < 0 {
+		if i < 0 {
 			return r // there is no such route
 		}
-		u.Path = u.Path[:at] + u.Path[at+1:]
+		u.Path = u.Path[:i] + u.Path[i+1:]
 	}
 	if u.Path == r.URL.Path {
 		return r

@@ -19,28 +19,28 @@ type Method struct {
 // Parameter is a parameter of a query string.
 type Parameter struct{ Name, Form string }
 
-// forms names each form in one or two words. expected says what each form
+// paramTypeNames names each form in one or two words. expected says what each form
 // accepts.
-var forms = map[form]string{
-	text: "text", flag: "flag", boolean: "truth", number: "number", duration: "duration", pair: "key:value", only: "default",
+var paramTypeNames = map[paramType]string{
+	text: "text", flag: "flag", boolean: "truth", number: "number", duration: "duration", pair: "key:value", defaultOnly: "default",
 }
 
 // Routes returns all routes, group by group.
 func (a *API) Routes() []Route {
-	return mapped(a.router.all, func(r *route) Route {
-		return Route{r.path, r.local, mapped(r.methods, func(m method) Method {
-			return Method{m.name, described(m.accepts)}
+	return mapSlice(a.router.all, func(r *route) Route {
+		return Route{r.path, r.local, mapSlice(r.methods, func(m method) Method {
+			return Method{m.name, describeParams(m.params)}
 		})}
 	})
 }
 
 // Everywhere returns the parameters that every method of every path accepts.
-func Everywhere() []Parameter { return described(everywhere) }
+func Everywhere() []Parameter { return describeParams(commonParams) }
 
-// described returns the parameters in a list of names.
-func described(names string) []Parameter {
-	return mapped(strings.Fields(names), func(name string) Parameter {
-		return Parameter{name, forms[parameters[name]]}
+// describeParams returns the parameters in a list of names.
+func describeParams(names string) []Parameter {
+	return mapSlice(strings.Fields(names), func(name string) Parameter {
+		return Parameter{name, paramTypeNames[parameters[name]]}
 	})
 }
 
@@ -48,7 +48,7 @@ func described(names string) []Parameter {
 func (a *API) Needs(path, method string) string {
 	if r := a.router.exact[path]; r != nil {
 		if m, ok := r.method(method); ok {
-			return m.need.text
+			return m.permission.text
 		}
 	}
 	return ""

@@ -57,15 +57,15 @@ func newWorld() *world {
 	seeds := byte(0)
 	w.api = api.New(api.Config{Datacenter: "dc1", Agent: w.agent, Store: w.store,
 		Seed:      func() (seed [32]byte) { seeds++; seed[15] = seeds; return seed },
-		Elsewhere: elsewhere,
+		Elsewhere: remoteDatacenters,
 		Jitter:    func(time.Duration) time.Duration { return 0 },
 		Now:       func() time.Time { return time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC) }})
 	return w
 }
 
-// elsewhere are two more datacenters: dc2, which does not answer, and dc3, which
+// remoteDatacenters are two more datacenters: dc2, which does not answer, and dc3, which
 // has an instance of everything.
-func elsewhere(context.Context) catalog.Elsewhere {
+func remoteDatacenters(context.Context) catalog.Elsewhere {
 	return catalog.Elsewhere{Nearest: []string{"dc2", "dc3"}, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
 		if dc == "dc2" {
 			return nil, errors.New("connection refused")
@@ -84,9 +84,9 @@ func (w *world) run(c script.Command) string {
 	case "store":
 		return configure(w.store, c)
 	case "acl":
-		*w = *guarded(context.Background(), c.Arg(0) == "allow", c.Has("list"))
+		*w = *newACLWorld(context.Background(), c.Arg(0) == "allow", c.Has("list"))
 		if !c.Has("fresh") {
-			w.bootstrapped()
+			w.bootstrap()
 		}
 		return ""
 	case "as":
@@ -97,8 +97,8 @@ func (w *world) run(c script.Command) string {
 	case "calls":
 		return strings.Join(append(w.agent.Took(), w.store.Took()...), "\n")
 	case "unwell":
-		ill := &w.store.Health.Servers[2]
-		ill.Healthy, ill.Gossip, ill.LastContact, ill.StableFor = false, "failed", 9*time.Second, 8*time.Second
+		server := &w.store.Health.Servers[2]
+		server.Healthy, server.Gossip, server.LastContact, server.StableFor = false, "failed", 9*time.Second, 8*time.Second
 		w.store.Health.Healthy, w.store.Health.FailureTolerance = false, 0
 		return ""
 	case "modes":
@@ -108,7 +108,7 @@ func (w *world) run(c script.Command) string {
 	case "from":
 		return exchange(api.TranslateAddresses(c.Arg(0), w.api), httptest.NewRequest("GET", target(c, 1), nil))
 	case "filter":
-		return filtered(w.api, c)
+		return runFilter(w.api, c)
 	case "reap":
 		return reap(w.store, c.Arg(0))
 	}
@@ -169,33 +169,33 @@ func reap(s *apitest.Store, upTo string) string {
 	return ""
 }
 
-// filtered answers a GET with a filter, and names each element of the answer.
-func filtered(h http.Handler, c script.Command) string {
+// runFilter answers a GET with a filter, and names each element of the answer.
+func runFilter(h http.Handler, c script.Command) string {
 	target := target(c, 0)
-	mark := "?"
+	sep := "?"
 	if strings.Contains(target, "?") {
-		mark = "&"
+		sep = "&"
 	}
 	w := httptest.NewRecorder()
-	h.ServeHTTP(w, httptest.NewRequest("GET", target+mark+"filter="+url.QueryEscape(c.Input), nil))
+	h.ServeHTTP(w, httptest.NewRequest("GET", target+sep+"filter="+url.QueryEscape(c.Input), nil))
 	if w.Code != http.StatusOK {
 		return fmt.Sprintf("%d %s", w.Code, w.Body)
 	}
-	var answer any
-	if err := json.Unmarshal(w.Body.Bytes(), &answer); err != nil {
+	var resp any
+	if err := json.Unmarshal(w.Body.Bytes(), &resp); err != nil {
 		return err.Error()
 	}
-	return strings.TrimSpace("kept: " + strings.Join(elements(answer), " ") + "; index " + w.Header().Get("X-Consul-Index"))
+	return strings.TrimSpace("kept: " + strings.Join(elementNames(resp), " ") + "; index " + w.Header().Get("X-Consul-Index"))
 }
 
-// elements names the elements of an answer: by their keys, or by what tells them
+// elementNames names the elements of an answer: by their keys, or by what tells them
 // apart.
-func elements(answer any) []string {
+func elementNames(resp any) []string {
 	var names []string
-	switch v := answer.(type) {
+	switch v := resp.(type) {
 	case map[string]any:
 		if services, ok := v["Services"]; ok {
-			return elements(services)
+			return elementNames(services)
 		}
 		return slices.Sorted(maps.Keys(v))
 	case []any:
@@ -240,13 +240,13 @@ func modes(s *apitest.Store) string {
 	return strings.Join(list, " ")
 }
 
-// counter counts the bytes that are read of a body.
-type counter struct {
+// countingReader counts the bytes that are read of a body.
+type countingReader struct {
 	io.Reader
 	n int
 }
 
-func (c *counter) Read(p []byte) (int, error) {
+func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
 	c.n += n
 	return n, err
@@ -254,7 +254,7 @@ func (c *counter) Read(p []byte) (int, error) {
 
 func upload(h http.Handler, c script.Command) string {
 	size := c.Int("bytes", 0)
-	body := &counter{Reader: strings.NewReader(strings.Repeat("x", size))}
+	body := &countingReader{Reader: strings.NewReader(strings.Repeat("x", size))}
 	r := httptest.NewRequest("PUT", target(c, 0), body)
 	r.ContentLength = int64(size)
 	if c.Has("chunked") {

@@ -7,9 +7,9 @@ import (
 	"praetor/internal/acl"
 )
 
-func TestAnAuthMethodShowsNoCredentialsToAReader(t *testing.T) {
+func TestAuthMethodCredentialsAreRedacted(t *testing.T) {
 	stored := &acl.AuthMethod{Config: []byte(`{"JWKSURL": "https://me:sesame@idp/keys?api_key=sesame", "ServiceAccountJWT": "sesame", "BoundIssuer": "https://idp/"}`)}
-	got := string(methodShape(&call{who: &acl.Caller{}}, nil, stored).Config)
+	got := string(redactAuthMethod(&call{caller: &acl.Caller{}}, nil, stored).Config)
 	if strings.Contains(got, "sesame") || !strings.Contains(got, `"https://idp/"`) || !strings.Contains(got, "@idp/keys") {
 		t.Error(got)
 	}

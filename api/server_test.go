@@ -23,7 +23,7 @@ import (
 
 // On a client agent there is no store: what needs one goes to a server as it
 // is, and the agent's own endpoints stay.
-func TestAClientForwardsWhatNeedsAStore(t *testing.T) {
+func TestClientAgentForwardsStoreRequests(t *testing.T) {
 	var forwarded []string
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: http.HandlerFunc(
 		func(w http.ResponseWriter, r *http.Request) {
@@ -59,7 +59,7 @@ func serve(t *testing.T, ctx context.Context, h http.Handler) (*http.Server, str
 // A body that says that it is too large is refused before it is read: the
 // client has sent nothing but the headers when the answer comes, and soon after
 // it the connection ends.
-func TestTooLargeBodyIsRefusedUnread(t *testing.T) {
+func TestOversizedBodyIsRejectedUnread(t *testing.T) {
 	_, addr := serve(t, t.Context(), api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()}))
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -82,7 +82,7 @@ func TestTooLargeBodyIsRefusedUnread(t *testing.T) {
 }
 
 // A client that sends before it listens still learns why it was refused.
-func TestTooLargeBodyIsRefusedWhileClientSends(t *testing.T) {
+func TestOversizedBodyIsRejectedWhileClientSends(t *testing.T) {
 	_, addr := serve(t, t.Context(), api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()}))
 	for _, head := range []string{"Content-Length: %d\r\n\r\n", "Transfer-Encoding: chunked\r\n\r\n%x\r\n"} {
 		conn, err := net.Dial("tcp", addr)
@@ -106,9 +106,9 @@ func TestTooLargeBodyIsRefusedWhileClientSends(t *testing.T) {
 	}
 }
 
-func TestTooLongHeadersAreRefused(t *testing.T) {
+func TestOversizedHeadersAreRejected(t *testing.T) {
 	_, addr := serve(t, t.Context(), api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: apitest.NewStore()}))
-	for name, size := range map[string]int{"200 OK": 32 << 10, "431 Request Header Fields Too Large": 80 << 10} {
+	for wantStatus, size := range map[string]int{"200 OK": 32 << 10, "431 Request Header Fields Too Large": 80 << 10} {
 		req, err := http.NewRequestWithContext(t.Context(), "GET", "http://"+addr+"/v1/status/leader", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -119,20 +119,20 @@ func TestTooLongHeadersAreRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		resp.Body.Close()
-		if resp.Status != name {
-			t.Errorf("%d bytes of headers: got %s, want %s", size, resp.Status, name)
+		if resp.Status != wantStatus {
+			t.Errorf("%d bytes of headers: got %s, want %s", size, resp.Status, wantStatus)
 		}
 	}
 }
 
-// arrivals is a store that tells when a read has come to it.
-type arrivals struct {
+// notifyingStore is a store that tells when a read has come to it.
+type notifyingStore struct {
 	*apitest.Store
-	came chan struct{}
+	reads chan struct{}
 }
 
-func (s arrivals) Barrier(context.Context, state.ReadMode) error {
-	s.came <- struct{}{}
+func (s notifyingStore) Barrier(context.Context, state.ReadMode) error {
+	s.reads <- struct{}{}
 	return nil
 }
 
@@ -140,25 +140,25 @@ func (s arrivals) Barrier(context.Context, state.ReadMode) error {
 // Shutdown returns.
 func TestShutdownDoesNotWaitForBlockingQueries(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
-	store := arrivals{apitest.NewStore(), make(chan struct{}, 1)}
+	store := notifyingStore{apitest.NewStore(), make(chan struct{}, 1)}
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
 	srv, addr := serve(t, ctx, a)
-	answered := make(chan int, 1)
+	statusCh := make(chan int, 1)
 	go func() {
 		resp, err := http.Get("http://" + addr + "/v1/kv/a?index=1")
 		if err != nil {
-			answered <- 0
+			statusCh <- 0
 			return
 		}
 		defer resp.Body.Close()
-		answered <- resp.StatusCode
+		statusCh <- resp.StatusCode
 	}()
-	<-store.came
+	<-store.reads
 	stop()
 	if err := srv.Shutdown(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if status := <-answered; status != http.StatusInternalServerError {
+	if status := <-statusCh; status != http.StatusInternalServerError {
 		t.Errorf("got %d, want 500", status)
 	}
 }
@@ -173,8 +173,8 @@ func TestMetricsCountRequests(t *testing.T) {
 	if err := json.Unmarshal([]byte(get(a, "/v1/agent/metrics")), &m); err != nil {
 		t.Fatal(err)
 	}
-	at := map[string]string{"method": "GET", "path": "v1.kv._", "status": "404"}
-	if !slices.ContainsFunc(m.Counters, func(c api.Sample) bool { return maps.Equal(c.Labels, at) && c.Count == 2 }) {
+	wantLabels := map[string]string{"method": "GET", "path": "v1.kv._", "status": "404"}
+	if !slices.ContainsFunc(m.Counters, func(c api.Sample) bool { return maps.Equal(c.Labels, wantLabels) && c.Count == 2 }) {
 		t.Errorf("no counter of 2 requests that found no key in %+v", m.Counters)
 	}
 	want := `# TYPE consul_http_blocking_queries gauge

@@ -23,15 +23,15 @@ const sessionCreatePath = "/v1/session/create"
 // sessionRoutes are the routes of sessions. A session can hold the locks of
 // keys.
 func (a *API) sessionRoutes() []route {
-	read := func(do handler) []method { return []method{{"GET", "", sessionRows, do}} }
-	write := func(n *need, do handler) []method { return []method{{"PUT", "", n, do}} }
+	read := func(h handler) []method { return []method{{"GET", "", perSessionRead, h}} }
+	write := func(perm *permission, h handler) []method { return []method{{"PUT", "", perm, h}} }
 	return []route{
-		{path: sessionCreatePath, to: anyone, methods: write(newSessionWrite, a.sessionCreate)},
-		{path: "/v1/session/destroy/", to: anyone, deletes: true, methods: write(sessionWrite, a.sessionDestroy)},
-		{path: "/v1/session/renew/", to: anyone, methods: write(sessionWrite, a.sessionRenew)},
-		{path: "/v1/session/info/", to: anyone, methods: read(a.sessionInfo)},
-		{path: "/v1/session/node/", to: anyone, methods: read(a.sessionNode)},
-		{path: "/v1/session/list", to: anyone, methods: read(a.sessionList)},
+		{path: sessionCreatePath, audience: anyone, methods: write(newSessionWrite, a.sessionCreate)},
+		{path: "/v1/session/destroy/", audience: anyone, deletes: true, methods: write(sessionWrite, a.sessionDestroy)},
+		{path: "/v1/session/renew/", audience: anyone, methods: write(sessionWrite, a.sessionRenew)},
+		{path: "/v1/session/info/", audience: anyone, methods: read(a.sessionInfo)},
+		{path: "/v1/session/node/", audience: anyone, methods: read(a.sessionNode)},
+		{path: "/v1/session/list", audience: anyone, methods: read(a.sessionList)},
 	}
 }
 
@@ -56,25 +56,25 @@ type Session struct {
 	ModifyIndex   uint64
 }
 
-// nodeOf returns the name of a session's node, or "" if it has none.
-func nodeOf(x *kv.Session) string {
-	if x.Node == kv.NoNode {
+// sessionNodeName returns the name of a session's node, or "" if it has none.
+func sessionNodeName(s *kv.Session) string {
+	if s.Node == kv.NoNode {
 		return ""
 	}
-	return x.Node
+	return s.Node
 }
 
-func sessionShape(x *kv.Session) Session {
+func toAPISession(s *kv.Session) Session {
 	return Session{
-		ID: x.ID, Name: x.Name, Node: nodeOf(x), LockDelay: x.LockDelay, Behavior: string(x.Behavior), TTL: ttlText(x.TTL),
-		NodeChecks: orEmpty(x.NodeChecks), ServiceChecks: x.ServiceChecks,
-		CreateIndex: x.CreateIndex, ModifyIndex: x.ModifyIndex,
+		ID: s.ID, Name: s.Name, Node: sessionNodeName(s), LockDelay: s.LockDelay, Behavior: string(s.Behavior), TTL: formatTTL(s.TTL),
+		NodeChecks: orEmpty(s.NodeChecks), ServiceChecks: s.ServiceChecks,
+		CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
 	}
 }
 
-// ttlText writes a TTL in seconds if it can, because some clients can read
+// formatTTL writes a TTL in seconds if it can, because some clients can read
 // nothing else.
-func ttlText(ttl time.Duration) string {
+func formatTTL(ttl time.Duration) string {
 	switch {
 	case ttl == 0:
 		return ""
@@ -84,9 +84,9 @@ func ttlText(ttl time.Duration) string {
 	return ttl.String()
 }
 
-// sessionShapes returns the sessions that the caller may see.
-func sessionShapes(c *call, all ...*kv.Session) []Session {
-	return mapped(visible(c, all, func(x *kv.Session) bool { return c.who.May(acl.Session.Read(nodeOf(x))) }), sessionShape)
+// readableSessions returns the sessions that the caller may see.
+func readableSessions(c *call, all ...*kv.Session) []Session {
+	return mapSlice(filterByACL(c, all, func(s *kv.Session) bool { return c.caller.May(acl.Session.Read(sessionNodeName(s))) }), toAPISession)
 }
 
 // sessionRequest is the body of /v1/session/create. A nil field was not given.
@@ -110,7 +110,7 @@ func (s *sessionRequest) UnmarshalJSON(b []byte) error {
 
 // decodeSession reads the request's body, and warns of the fields that it ignores.
 func (c *call) decodeSession() (req sessionRequest, err error) {
-	err = c.decodeAny(&req)
+	err = c.decodeOptional(&req)
 	for _, s := range req.ServiceChecks {
 		req.ignored = append(req.ignored, s.ignored...)
 	}
@@ -135,8 +135,8 @@ func (s *sessionCheck) UnmarshalJSON(b []byte) error {
 // as seconds: nobody would ask for a delay of a few nanoseconds.
 type lockDelay time.Duration
 
-// secondsBelow is the smallest number that is taken as nanoseconds.
-const secondsBelow = 1000
+// minNanoseconds is the smallest number that is taken as nanoseconds.
+const minNanoseconds = 1000
 
 // UnmarshalJSON reads "15s", 15 and 15000000000 as the same.
 func (d *lockDelay) UnmarshalJSON(b []byte) error {
@@ -145,14 +145,14 @@ func (d *lockDelay) UnmarshalJSON(b []byte) error {
 		return nil
 	}
 	var n float64
-	var text Duration
+	var parsed Duration
 	if json.Unmarshal(b, &n) != nil {
-		if err := text.UnmarshalJSON(b); err != nil {
+		if err := parsed.UnmarshalJSON(b); err != nil {
 			return err
 		}
-		n = float64(text)
+		n = float64(parsed)
 	}
-	if n < secondsBelow {
+	if n < minNanoseconds {
 		n *= float64(time.Second)
 	}
 	if n < 0 {
@@ -171,14 +171,14 @@ func (a *API) sessionCreate(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	x, err := a.newSession(c, req)
+	session, err := a.newSession(c, req)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.who.Require(acl.Session.Write(x.Node)); err != nil {
+	if err := c.caller.Require(acl.Session.Write(session.Node)); err != nil {
 		return nil, err
 	}
-	cmd := kv.Command{Op: kv.OpSessionCreate, Create: x}
+	cmd := kv.Command{Op: kv.OpSessionCreate, Create: session}
 	if err := cmd.Validate(); err != nil {
 		return nil, Invalidf("%v", err)
 	}
@@ -189,7 +189,7 @@ func (a *API) sessionCreate(c *call) (any, error) {
 	if res.Err != "" { // 500 means "try again": the node or the check may soon be registered
 		return nil, errors.New(res.Err)
 	}
-	return struct{ ID string }{x.ID}, nil
+	return struct{ ID string }{session.ID}, nil
 }
 
 // newSession returns the session that a request asks for.
@@ -206,25 +206,25 @@ func (a *API) newSession(c *call, req sessionRequest) (*kv.Session, error) {
 	} else if req.Node == "" {
 		req.Node = c.r.Header.Get(headerAgent)
 	}
-	x := &kv.Session{
+	session := &kv.Session{
 		ID: a.newID(), Name: req.Name, Node: req.Node,
 		Behavior:  kv.Behavior(cmp.Or(req.Behavior, string(kv.BehaviorRelease))),
 		LockDelay: defaultLockDelay, TTL: time.Duration(req.TTL),
 		NodeChecks: nodeChecks(req),
 	}
 	if req.LockDelay != nil {
-		x.LockDelay = time.Duration(*req.LockDelay)
+		session.LockDelay = time.Duration(*req.LockDelay)
 	}
 	for _, s := range req.ServiceChecks {
-		x.ServiceChecks = append(x.ServiceChecks, s.ServiceCheck)
+		session.ServiceChecks = append(session.ServiceChecks, s.ServiceCheck)
 	}
 	switch {
-	case x.Behavior != kv.BehaviorRelease && x.Behavior != kv.BehaviorDelete:
+	case session.Behavior != kv.BehaviorRelease && session.Behavior != kv.BehaviorDelete:
 		return nil, Invalidf("Invalid session behavior: %.40q is neither %q nor %q", req.Behavior, kv.BehaviorRelease, kv.BehaviorDelete)
-	case x.TTL != 0 && (x.TTL < a.cfg.SessionTTLMin || x.TTL > kv.MaxSessionTTL):
-		return nil, Invalidf("Invalid Session TTL '%v', must be between [%v=%v]", x.TTL, a.cfg.SessionTTLMin, kv.MaxSessionTTL)
+	case session.TTL != 0 && (session.TTL < a.cfg.SessionTTLMin || session.TTL > kv.MaxSessionTTL):
+		return nil, Invalidf("Invalid Session TTL '%v', must be between [%v=%v]", session.TTL, a.cfg.SessionTTLMin, kv.MaxSessionTTL)
 	}
-	return x, nil
+	return session, nil
 }
 
 // detach adapts a request without a Node that crosses into another datacenter.
@@ -255,7 +255,7 @@ func detachOutgoing(c *call, datacenter string) error {
 		return err
 	}
 	body, err := json.Marshal(req)
-	c.taken, c.r.ContentLength = body, int64(len(body))
+	c.bodyBytes, c.r.ContentLength = body, int64(len(body))
 	return err
 }
 
@@ -281,7 +281,7 @@ func (a *API) sessionDestroy(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.who != nil && asksForSession(a, c) == nil {
+	if c.caller != nil && sessionWriteRequests(a, c) == nil {
 		return true, nil // no right was checked, so nothing goes into the log
 	}
 	cmd := kv.Command{Op: kv.OpSessionDestroy, Session: id}
@@ -297,17 +297,17 @@ func (a *API) sessionRenew(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var x *kv.Session
+	var session *kv.Session
 	if len(id) <= kv.MaxSessionID {
-		x, err = a.cfg.Store.Renew(c.r.Context(), id)
+		session, err = a.cfg.Store.Renew(c.r.Context(), id)
 	}
 	switch {
 	case err != nil:
 		return nil, err
-	case x == nil:
+	case session == nil:
 		return nil, Missingf("Session id '%s' not found", id)
 	}
-	return []Session{sessionShape(x)}, nil
+	return []Session{toAPISession(session)}, nil
 }
 
 func (a *API) sessionInfo(c *call) (any, error) {
@@ -316,11 +316,11 @@ func (a *API) sessionInfo(c *call) (any, error) {
 		return nil, err
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
-		x, index := v.KV.Session(id, w)
-		if x == nil {
+		session, index := v.KV.Session(id, w)
+		if session == nil {
 			return []Session{}, index
 		}
-		return sessionShapes(c, x), index
+		return readableSessions(c, session), index
 	})
 }
 
@@ -330,14 +330,14 @@ func (a *API) sessionNode(c *call) (any, error) {
 	}
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		all, index := v.KV.NodeSessions(c.rest, w)
-		return sessionShapes(c, all...), index
+		return readableSessions(c, all...), index
 	})
 }
 
 func (a *API) sessionList(c *call) (any, error) {
 	return a.read(c, func(v *state.View, w *radix.Waiter) (any, uint64) {
 		all, index := v.KV.Sessions(w)
-		return sessionShapes(c, all...), index
+		return readableSessions(c, all...), index
 	})
 }
 

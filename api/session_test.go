@@ -14,7 +14,7 @@ import (
 
 // A session is of the node of the agent that was asked, also if that is a client,
 // and the server that answers has another name.
-func TestSessionBelongsToNodeOfAgentThatWasAsked(t *testing.T) {
+func TestSessionBelongsToOriginatingAgent(t *testing.T) {
 	w := newWorld()
 	for _, node := range []string{"n1", "n3"} {
 		_, err := w.store.Write(t.Context(), state.RegisterCommand(catalog.Registration{
@@ -25,7 +25,7 @@ func TestSessionBelongsToNodeOfAgentThatWasAsked(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	client := api.New(api.Config{Datacenter: "dc1", Agent: named{&apitest.Agent{}, "n3"}, Forward: w.api})
+	client := api.New(api.Config{Datacenter: "dc1", Agent: namedAgent{&apitest.Agent{}, "n3"}, Forward: w.api})
 	for _, tc := range []struct {
 		via  *api.API
 		body string
@@ -41,8 +41,8 @@ func TestSessionBelongsToNodeOfAgentThatWasAsked(t *testing.T) {
 			t.Fatalf("%d: %s", rec.Code, rec.Body)
 		}
 		id := strings.Split(rec.Body.String(), `"`)[3]
-		if x, _ := w.store.View().KV.Session(id, nil); x == nil || x.Node != tc.node {
-			t.Errorf("with the body %q the session is %+v, want one of node %s", tc.body, x, tc.node)
+		if session, _ := w.store.View().KV.Session(id, nil); session == nil || session.Node != tc.node {
+			t.Errorf("with the body %q the session is %+v, want one of node %s", tc.body, session, tc.node)
 		}
 	}
 }
@@ -83,9 +83,9 @@ func TestSessionFromAnotherDatacenterDoesNotDependOnTheServer(t *testing.T) {
 			continue
 		}
 		v := w.store.View()
-		x, _ := v.KV.Session(strings.Split(rec.Body.String(), `"`)[3], nil)
-		if x.Node != tc.node || len(x.Checks()) != tc.checks || (v.Level == state.NodelessLevel) != (tc.node == kv.NoNode) {
-			t.Errorf("%+v: got %+v at level %d", tc, x, v.Level)
+		session, _ := v.KV.Session(strings.Split(rec.Body.String(), `"`)[3], nil)
+		if session.Node != tc.node || len(session.Checks()) != tc.checks || (v.Level == state.NodelessLevel) != (tc.node == kv.NoNode) {
+			t.Errorf("%+v: got %+v at level %d", tc, session, v.Level)
 		}
 	}
 }

@@ -16,13 +16,13 @@ import (
 	"praetor/api/apitest"
 )
 
-// pipes is a listener of connections in memory, for servers in virtual time.
-type pipes struct {
+// pipeListener is a listener of connections in memory, for servers in virtual time.
+type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 }
 
-func (p pipes) Accept() (net.Conn, error) {
+func (p pipeListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-p.conns:
 		return c, nil
@@ -31,18 +31,18 @@ func (p pipes) Accept() (net.Conn, error) {
 	}
 }
 
-func (p pipes) Close() error   { close(p.closed); return nil }
-func (p pipes) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
+func (p pipeListener) Close() error   { close(p.closed); return nil }
+func (p pipeListener) Addr() net.Addr { return &net.UnixAddr{Name: "pipe"} }
 
 // A client that takes its time costs the agent a bounded one: each line is what
 // the client sends before it falls silent, or goes on with a byte a second, and
 // when the agent gives up on it.
-func TestSlowClientsAreCutOff(t *testing.T) {
+func TestSlowClientsAreDisconnected(t *testing.T) {
 	for _, test := range []struct {
 		name, sends string
 		after       time.Duration
-		answer      string
-		drips       bool
+		wantResp    string
+		trickles    bool
 	}{
 		{"nothing", "", 10 * time.Second, "", false},
 		{"half a header", "GET /v1/status/leader HTTP/1.1\r\nHost:", 10 * time.Second, "", false},
@@ -54,35 +54,35 @@ func TestSlowClientsAreCutOff(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := pipes{make(chan net.Conn), make(chan struct{})}
+				l := pipeListener{make(chan net.Conn), make(chan struct{})}
 				srv := api.NewServer(t.Context(), api.New(api.Config{Datacenter: "dc1",
 					Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 				go func() { _ = srv.Serve(l) }()
 				defer srv.Close()
-				ours, theirs := net.Pipe()
-				defer ours.Close()
-				l.conns <- theirs
-				begun := time.Now()
+				clientConn, serverConn := net.Pipe()
+				defer clientConn.Close()
+				l.conns <- serverConn
+				startTime := time.Now()
 				sent := make(chan struct{})
 				go func() {
 					defer close(sent)
-					_, err := io.WriteString(ours, test.sends)
-					for test.drips && err == nil {
+					_, err := io.WriteString(clientConn, test.sends)
+					for test.trickles && err == nil {
 						time.Sleep(time.Second) // virtual time
-						_, err = io.WriteString(ours, "x")
+						_, err = io.WriteString(clientConn, "x")
 					}
 				}()
-				answer, err := io.ReadAll(bufio.NewReader(ours))
+				resp, err := io.ReadAll(bufio.NewReader(clientConn))
 				if err != nil && !errors.Is(err, io.ErrClosedPipe) {
 					t.Fatal(err)
 				}
-				if took := time.Since(begun); took < test.after || took > test.after+time.Second {
-					t.Errorf("cut off after %v, want %v", took, test.after)
+				if elapsed := time.Since(startTime); elapsed < test.after || elapsed > test.after+time.Second {
+					t.Errorf("cut off after %v, want %v", elapsed, test.after)
 				}
-				if !strings.Contains(string(answer), test.answer) {
-					t.Errorf("got %q, want %q", answer, test.answer)
+				if !strings.Contains(string(resp), test.wantResp) {
+					t.Errorf("got %q, want %q", resp, test.wantResp)
 				}
-				ours.Close()
+				clientConn.Close()
 				<-sent
 			})
 		})
@@ -90,20 +90,20 @@ func TestSlowClientsAreCutOff(t *testing.T) {
 }
 
 // A client that asks and does not read the answer loses its connection.
-func TestClientThatDoesNotReadIsCutOff(t *testing.T) {
+func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := pipes{make(chan net.Conn), make(chan struct{})}
+		l := pipeListener{make(chan net.Conn), make(chan struct{})}
 		srv := api.NewServer(t.Context(), api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 		go func() { _ = srv.Serve(l) }()
 		defer srv.Close()
-		ours, theirs := net.Pipe()
-		defer ours.Close()
-		l.conns <- theirs
-		if _, err := io.WriteString(ours, "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
+		clientConn, serverConn := net.Pipe()
+		defer clientConn.Close()
+		l.conns <- serverConn
+		if _, err := io.WriteString(clientConn, "GET /v1/status/leader HTTP/1.1\r\nHost: x\r\n\r\n"); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(5*time.Minute + time.Second)
-		if n, err := ours.Read(make([]byte, 100)); err != io.EOF {
+		if n, err := clientConn.Read(make([]byte, 100)); err != io.EOF {
 			t.Errorf("read %d bytes, %v; want the connection to be closed", n, err)
 		}
 	})
@@ -124,23 +124,23 @@ func (a slowAgent) RegisterService(ctx context.Context, _ api.ServiceDefinition,
 // The deadline of a body ends when it has been read: what the request is
 // about may take longer. Nor does it reach into the connection's next request,
 // a blocking query.
-func TestDeadlineEndsWithBody(t *testing.T) {
+func TestBodyDeadlineIsClearedAfterRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := pipes{make(chan net.Conn), make(chan struct{})}
+		l := pipeListener{make(chan net.Conn), make(chan struct{})}
 		srv := api.NewServer(t.Context(), api.New(api.Config{Datacenter: "dc1",
 			Store: apitest.NewStore(), Agent: slowAgent{&apitest.Agent{}}}))
 		go func() { _ = srv.Serve(l) }()
 		defer srv.Close()
-		ours, theirs := net.Pipe()
-		defer ours.Close()
-		l.conns <- theirs
-		r := bufio.NewReader(ours)
+		clientConn, serverConn := net.Pipe()
+		defer clientConn.Close()
+		l.conns <- serverConn
+		r := bufio.NewReader(clientConn)
 		for _, request := range []string{
 			"PUT /v1/agent/service/register HTTP/1.1\r\nHost: x\r\nContent-Length: 14\r\n\r\n{\"Name\":\"web\"}",
 			"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\nabc",
 			"GET /v1/kv/a?raw&index=11 HTTP/1.1\r\nHost: x\r\n\r\n", // 5 minutes and more
 		} {
-			go func() { _, _ = io.WriteString(ours, request) }()
+			go func() { _, _ = io.WriteString(clientConn, request) }()
 			resp, err := http.ReadResponse(r, nil)
 			if err != nil {
 				t.Fatal(err)

@@ -22,7 +22,7 @@ const snapshotPath = "/v1/snapshot"
 
 // snapshotRoutes is the route that saves and restores the state of the cluster.
 func (a *API) snapshotRoutes() []route {
-	return []route{{path: snapshotPath, to: anyone, deletes: true, methods: []method{
+	return []route{{path: snapshotPath, audience: anyone, deletes: true, methods: []method{
 		{"GET", "format", aclWrite, a.snapshotSave},
 		{"PUT", "", aclWrite, a.snapshotRestore},
 	}}}
@@ -39,7 +39,7 @@ func (a *API) snapshotSave(c *call) (any, error) {
 		c.warn("this server has had no leader since its start; the snapshot lacks whatever was written while it was down")
 	}
 	servers, index := a.cfg.Store.RaftServers()
-	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.Shown()), Index: v.Shown(), Term: v.Term, ConfigurationIndex: index}
+	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.ClientIndex()), Index: v.ClientIndex(), Term: v.Term, ConfigurationIndex: index}
 	switch format := c.q.text("format"); {
 	case format != "" && format != "1":
 		return nil, Invalidf("Invalid format %q: expected 1 for the first release, or none", format)
@@ -53,7 +53,7 @@ func (a *API) snapshotSave(c *call) (any, error) {
 		}
 		meta.Configuration.Servers = append(meta.Configuration.Servers, archive.Server{Suffrage: suffrage, ID: s.ID, Address: s.Address})
 	}
-	a.setReadHeaders(c, v.Shown())
+	a.setReadHeaders(c, v.ClientIndex())
 	return download(func(w io.Writer) error {
 		return archive.Write(w, meta, func(w io.Writer) error { return state.SaveState(w, v) })
 	}), nil
@@ -63,7 +63,7 @@ func (a *API) snapshotSave(c *call) (any, error) {
 // take to read the state in it.
 const (
 	archiveTimeout = 30 * time.Minute
-	readTimeout    = 10 * time.Minute
+	loadTimeout    = 10 * time.Minute
 	restoreRetry   = 50 * time.Millisecond
 )
 
@@ -73,36 +73,36 @@ const (
 // last write restores it. If the answer is an error, nothing has changed,
 // unless the outcome of that last write is unknown.
 func (a *API) snapshotRestore(c *call) (any, error) {
-	to := state.Target{Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.Secondary()}
-	u := newUpload(a.cfg.Store.Level(), to, a.cfg.Seed())
-	var failed error
+	target := state.Target{Datacenter: a.cfg.Datacenter, Secondary: a.cfg.Access != nil && a.cfg.Access.Secondary()}
+	u := newUpload(a.cfg.Store.Level(), target, a.cfg.Seed())
+	var restoreErr error
 	_, err := archive.Scan(c.r.Body, func(saved io.Reader, size int64) error {
-		saved, size, old, err := consulsnap.Convert(saved, size)
-		if old != nil {
-			u.notes = old.Notes
-			for _, p := range acl.All[*acl.Policy](old.ACL, nil) {
+		saved, size, imported, err := consulsnap.Convert(saved, size)
+		if imported != nil {
+			u.notes = imported.Notes
+			for _, p := range acl.All[*acl.Policy](imported.ACL, nil) {
 				if level := state.PolicyLevel(p); level > max(state.ACLLevel, a.cfg.Store.Level()) {
 					err = fmt.Errorf("the policy %q needs servers of level %d: upgrade all servers first", p.Name, level)
 				}
 			}
 		}
 		if err != nil {
-			failed = Invalidf("restore: %v", err)
+			restoreErr = Invalidf("restore: %v", err)
 		} else {
-			failed = a.upload(c, u, saved, uint64(size))
+			restoreErr = a.uploadChunks(c, u, saved, uint64(size))
 		}
-		return failed
+		return restoreErr
 	})
 	switch {
-	case failed == nil && err != nil:
-		failed = Invalidf("restore: %v", err)
-	case failed == nil:
-		failed = a.restore(c, u)
+	case restoreErr == nil && err != nil:
+		restoreErr = Invalidf("restore: %v", err)
+	case restoreErr == nil:
+		restoreErr = a.restore(c, u)
 	}
-	if failed == nil {
-		c.reportRestore(append(u.notes, a.unguardedNotes(c)...))
+	if restoreErr == nil {
+		c.reportRestore(append(u.notes, a.aclDisabledNotes(c)...))
 	}
-	if failed != nil && u.size > 0 {
+	if restoreErr != nil && u.size > 0 {
 		// Every server holds the parts that have arrived. The leader would
 		// discard them too, but later. The client may have disconnected, so its
 		// context does not count here.
@@ -110,62 +110,62 @@ func (a *API) snapshotRestore(c *call) (any, error) {
 		defer cancel()
 		_, _ = a.cfg.Store.Write(ctx, u.abort(u.id))
 	}
-	return nil, failed
+	return nil, restoreErr
 }
 
 // upload is a saved state on its way into the log.
 type upload struct {
 	id, size uint64 // size is the number of bytes sent so far
-	sum      hash.Hash
+	checksum hash.Hash
 	level    state.Level  // of the oldest server
 	notes    []state.Note // how the result differs from the archive
 
-	begin func(id, size uint64) []byte // nil: the first part begins the upload
-	part  func(id, offset uint64, data []byte) []byte
-	whole func(id, size uint64, sum [sha256.Size]byte) []byte // nil: last carries the checksum
-	last  func(id uint64, sum [sha256.Size]byte) []byte
-	abort func(id uint64) []byte
+	begin    func(id, size uint64) []byte // nil: the first part begins the upload
+	chunk    func(id, offset uint64, data []byte) []byte
+	complete func(id, size uint64, sum [sha256.Size]byte) []byte // nil: last carries the checksum
+	commit   func(id uint64, sum [sha256.Size]byte) []byte
+	abort    func(id uint64) []byte
 }
 
 // newUpload returns an upload that uses the newest commands that all servers
 // know.
-func newUpload(level state.Level, to state.Target, random [32]byte) *upload {
-	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, sum: sha256.New(), level: level}
+func newUpload(level state.Level, target state.Target, random [32]byte) *upload {
+	u := &upload{id: binary.LittleEndian.Uint64(random[:])>>1 | 1, checksum: sha256.New(), level: level}
 	if level < state.BackupLevel {
-		u.begin, u.part, u.last, u.abort = state.BeginRestoreCommand, state.RestorePartCommand, state.CommitRestoreCommand, state.AbortRestoreCommand
+		u.begin, u.chunk, u.commit, u.abort = state.BeginRestoreCommand, state.RestoreChunkCommand, state.CommitRestoreCommand, state.AbortRestoreCommand
 		return u
 	}
-	u.part, u.whole, u.abort = state.BackupPartCommand, state.WholeBackupCommand, state.AbortBackupCommand
-	u.last = func(id uint64, _ [sha256.Size]byte) []byte {
+	u.chunk, u.complete, u.abort = state.BackupChunkCommand, state.CompleteBackupCommand, state.AbortBackupCommand
+	u.commit = func(id uint64, _ [sha256.Size]byte) []byte {
 		if level < state.MergeLevel {
 			return state.RestoreBackupCommand(id)
 		}
-		return state.MergeBackupCommand(id, to)
+		return state.MergeBackupCommand(id, target)
 	}
 	return u
 }
 
-// upload sends a state part by part. If the first part is not the beginning of
+// uploadChunks sends a state part by part. If the first part is not the beginning of
 // a state, it sends nothing.
-func (a *API) upload(c *call, u *upload, saved io.Reader, size uint64) error {
-	part := make([]byte, state.MaxRestorePart)
+func (a *API) uploadChunks(c *call, u *upload, saved io.Reader, size uint64) error {
+	chunk := make([]byte, state.MaxRestoreChunk)
 	for {
-		n, err := io.ReadFull(saved, part)
+		n, err := io.ReadFull(saved, chunk)
 		if n > 0 && u.size == 0 {
-			if err := state.CheckStateFor(bytes.NewReader(part[:n]), a.cfg.Store.Level()); err != nil {
+			if err := state.CheckStateFor(bytes.NewReader(chunk[:n]), a.cfg.Store.Level()); err != nil {
 				return Invalidf("restore: %v", err)
 			}
 			if u.begin != nil {
-				if err := a.do(c, u.begin(u.id, size)); err != nil {
+				if err := a.writeUnconditional(c, u.begin(u.id, size)); err != nil {
 					return err
 				}
 			}
 		}
 		if n > 0 {
-			if err := a.do(c, u.part(u.id, u.size, part[:n])); err != nil {
+			if err := a.writeUnconditional(c, u.chunk(u.id, u.size, chunk[:n])); err != nil {
 				return err
 			}
-			u.sum.Write(part[:n])
+			u.checksum.Write(chunk[:n])
 			u.size += uint64(n)
 		}
 		switch err {
@@ -180,23 +180,23 @@ func (a *API) upload(c *call, u *upload, saved io.Reader, size uint64) error {
 
 // restore replaces the state by the one that was sent.
 func (a *API) restore(c *call, u *upload) error {
-	sum := [sha256.Size]byte(u.sum.Sum(nil))
-	if u.whole != nil {
-		if err := a.do(c, u.whole(u.id, u.size, sum)); err != nil {
+	sum := [sha256.Size]byte(u.checksum.Sum(nil))
+	if u.complete != nil {
+		if err := a.writeUnconditional(c, u.complete(u.id, u.size, sum)); err != nil {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(c.r.Context(), readTimeout)
+	ctx, cancel := context.WithTimeout(c.r.Context(), loadTimeout)
 	defer cancel()
 	for {
 		before := a.cfg.Store.View()
-		switch res, err := a.cfg.Store.Write(c.r.Context(), u.last(u.id, sum)); {
+		switch res, err := a.cfg.Store.Write(c.r.Context(), u.commit(u.id, sum)); {
 		case err != nil:
 			return err
 		case res.Err != "":
 			return Invalidf("%s", res.Err)
 		case res.OK:
-			u.notes = append(u.notes, notesOf(res, u.level, before)...)
+			u.notes = append(u.notes, restoreNotes(res, u.level, before)...)
 			return nil
 		}
 		select { // the leader is still reading the state
@@ -207,9 +207,9 @@ func (a *API) restore(c *call, u *upload) error {
 	}
 }
 
-// notesOf returns the report of a restore that has succeeded. The commands of older
+// restoreNotes returns the report of a restore that has succeeded. The commands of older
 // levels make none, so their known faults are listed for the state before the restore.
-func notesOf(res state.Result, level state.Level, before *state.View) (notes []state.Note) {
+func restoreNotes(res state.Result, level state.Level, before *state.View) (notes []state.Note) {
 	if level >= state.MergeLevel {
 		if err := json.Unmarshal(res.Data, &notes); err != nil {
 			return []state.Note{{What: "the report of the restore cannot be read: " + err.Error()}}
@@ -223,17 +223,17 @@ func notesOf(res state.Result, level state.Level, before *state.View) (notes []s
 			report.Add(key, "locked key not kept: it has the backup's value, or is deleted")
 		}
 	}
-	what := "a server runs an older release, so this restore cannot list all that it skipped"
+	msg := "a server runs an older release, so this restore cannot list all that it skipped"
 	if level < state.BackupLevel {
-		what += "; sessions, locks and the nodes of agents are those of the backup"
+		msg += "; sessions, locks and the nodes of agents are those of the backup"
 	} else if before.ACL.Used() {
-		what += "; tokens and policies are left out if the backup is from a secondary datacenter"
+		msg += "; tokens and policies are left out if the backup is from a secondary datacenter"
 	}
-	return append(report.Notes(), state.Note{What: what + ". To avoid this, upgrade all servers before a restore"})
+	return append(report.Notes(), state.Note{What: msg + ". To avoid this, upgrade all servers before a restore"})
 }
 
-// unguardedNotes warns if a restore has left tokens in a cluster that checks none.
-func (a *API) unguardedNotes(c *call) []state.Note {
+// aclDisabledNotes warns if a restore has left tokens in a cluster that checks none.
+func (a *API) aclDisabledNotes(c *call) []state.Note {
 	if a.cfg.Access != nil || a.cfg.Store.Barrier(c.r.Context(), state.Default) != nil || !a.cfg.Store.View().ACL.Used() {
 		return nil
 	}
@@ -249,13 +249,13 @@ const maxNotes = 64
 func (c *call) reportRestore(notes []state.Note) {
 	h := c.w.Header()
 	h.Set("X-Praetor-Restore-Notes", strconv.Itoa(len(notes)))
-	if more := len(notes) - maxNotes; more > 0 { // those of the import come first
-		notes = append(notes[more:], state.Note{What: fmt.Sprintf("%d more notes: 'praetor snapshot inspect' lists them", more)})
+	if excess := len(notes) - maxNotes; excess > 0 { // those of the import come first
+		notes = append(notes[excess:], state.Note{What: fmt.Sprintf("%d more notes: 'praetor snapshot inspect' lists them", excess)})
 	}
 	for _, n := range notes {
 		h.Add("Warning", warningHeader(n.String()))
 	}
 }
 
-// do writes a command that has no condition.
-func (a *API) do(c *call, cmd []byte) error { _, err := a.write(c, cmd); return err }
+// writeUnconditional writes a command that has no condition.
+func (a *API) writeUnconditional(c *call, cmd []byte) error { _, err := a.write(c, cmd); return err }

@@ -17,8 +17,8 @@ import (
 	"praetor/kv"
 )
 
-// restored puts a body to /v1/snapshot.
-func restored(a http.Handler, body []byte) *httptest.ResponseRecorder {
+// putSnapshot puts a body to /v1/snapshot.
+func putSnapshot(a http.Handler, body []byte) *httptest.ResponseRecorder {
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, httptest.NewRequest("PUT", "/v1/snapshot", bytes.NewReader(body)))
 	return w
@@ -51,16 +51,16 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, body := range [][]byte{nil, []byte("x"), file[:len(file)-1], file[:len(file)/2], foreign.Bytes()} {
-		if w := restored(a, body); w.Code != 400 || store.View().KV.Hash() != before {
+		if w := putSnapshot(a, body); w.Code != 400 || store.View().KV.Hash() != before {
 			t.Errorf("%d bytes: %d %s", len(body), w.Code, w.Body)
 		}
 	}
 	store.Fail = state.ErrNoLeader
-	if w := restored(a, file); w.Code != 500 || store.View().KV.Hash() != before {
+	if w := putSnapshot(a, file); w.Code != 500 || store.View().KV.Hash() != before {
 		t.Errorf("without a leader: %d %s", w.Code, w.Body)
 	}
 	store.Fail = nil
-	if w := restored(a, file); w.Code != 200 {
+	if w := putSnapshot(a, file); w.Code != 200 {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
 	if e, _ := store.View().KV.Get("k0", nil); string(e.Value) != large {
@@ -68,34 +68,34 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 	}
 }
 
-// slowReader is a store whose leader still reads a backup when it is first told to
+// slowLoadingStore is a store whose leader still reads a backup when it is first told to
 // restore it.
-type slowReader struct {
+type slowLoadingStore struct {
 	*apitest.Store
-	left int
+	retriesLeft int
 }
 
-func (s *slowReader) Write(ctx context.Context, cmd []byte) (state.Result, error) {
-	const head = 3 // the level, the kind and the operation
-	if bytes.HasPrefix(cmd, state.MergeBackupCommand(1, state.Target{})[:head]) && s.left > 0 {
-		s.left--
+func (s *slowLoadingStore) Write(ctx context.Context, cmd []byte) (state.Result, error) {
+	const headerLen = 3 // the level, the kind and the operation
+	if bytes.HasPrefix(cmd, state.MergeBackupCommand(1, state.Target{})[:headerLen]) && s.retriesLeft > 0 {
+		s.retriesLeft--
 		return state.Result{}, nil
 	}
 	return s.Store.Write(ctx, cmd)
 }
 
-func TestRestoreWaitsUntilLeaderHasReadState(t *testing.T) {
-	store := &slowReader{apitest.NewStore(), 2}
+func TestRestoreWaitsUntilLeaderHasLoadedState(t *testing.T) {
+	store := &slowLoadingStore{apitest.NewStore(), 2}
 	a := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store})
 	store.Put("k", "then")
 	w := httptest.NewRecorder()
 	a.ServeHTTP(w, httptest.NewRequest("GET", "/v1/snapshot", nil))
 	store.Put("k", "now")
-	if w := restored(a, w.Body.Bytes()); w.Code != 200 {
+	if w := putSnapshot(a, w.Body.Bytes()); w.Code != 200 {
 		t.Fatalf("%d %s", w.Code, w.Body)
 	}
-	if e, _ := store.View().KV.Get("k", nil); string(e.Value) != "then" || store.left > 0 {
-		t.Errorf("got %s, with %d to go", e.Value, store.left)
+	if e, _ := store.View().KV.Get("k", nil); string(e.Value) != "then" || store.retriesLeft > 0 {
+		t.Errorf("got %s, with %d to go", e.Value, store.retriesLeft)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestRestoreReportsLockedKeys(t *testing.T) {
 }
 
 // A download that fails must not look like a whole one.
-func TestBrokenDownloadBreaksTheConnection(t *testing.T) {
+func TestFailedDownloadAbortsConnection(t *testing.T) {
 	store := apitest.NewStore()
 	for i := range 5 {
 		store.Put(fmt.Sprint("k", i), strings.Repeat("x", kv.MaxValue))

@@ -28,12 +28,12 @@ func TestTable(t *testing.T) {
 	files := 0
 	script.RunDir(t, "testdata/table", "*.txt", func(t *testing.T) func(script.Command) string {
 		files++
-		return table.group(t)
+		return table.newRunner(t)
 	})
 	if all, _ := filepath.Glob("testdata/table/*.txt"); files < len(all) {
 		return // -run has chosen some
 	}
-	for _, row := range table.absent() {
+	for _, row := range table.missingRows() {
 		t.Errorf("testdata/table has no row: %s", row)
 	}
 }
@@ -45,8 +45,8 @@ type table struct {
 	rows map[string]bool // "good GET /v1/kv/"
 }
 
-// group returns what runs the rows of a file.
-func (tb *table) group(t *testing.T) func(script.Command) string {
+// newRunner returns what runs the rows of a file.
+func (tb *table) newRunner(t *testing.T) func(script.Command) string {
 	w := newWorld()
 	tb.api = w.api
 	saved := "" // the body of the last download
@@ -62,17 +62,17 @@ func (tb *table) group(t *testing.T) func(script.Command) string {
 				t.Fatalf("%s: no route for %s", c.Pos, target)
 			}
 			tb.rows[c.Verb+" "+method+" "+route.Path] = true
-			return tb.row(t, w, c, method, target, route, &saved)
+			return tb.runRow(t, w, c, method, target, route, &saved)
 		case "refused":
 			tb.rows["refused "+c.Arg(0)] = true
-			return refused(t, w.api, c.Arg(0))
+			return checkRejections(t, w.api, c.Arg(0))
 		}
 		return w.run(c)
 	}
 }
 
-func (tb *table) row(t *testing.T, w *world, c script.Command, method, target string, route api.Route, saved *string) string {
-	ask := func(target string) (*httptest.ResponseRecorder, string) {
+func (tb *table) runRow(t *testing.T, w *world, c script.Command, method, target string, route api.Route, saved *string) string {
+	send := func(target string) (*httptest.ResponseRecorder, string) {
 		w.store.Modes() // of what came before
 		rec := httptest.NewRecorder()
 		r := httptest.NewRequest(method, target, strings.NewReader(c.Input))
@@ -80,39 +80,39 @@ func (tb *table) row(t *testing.T, w *world, c script.Command, method, target st
 		w.api.ServeHTTP(rec, r)
 		return rec, render(rec)
 	}
-	rec, answer := ask(target)
+	rec, output := send(target)
 	if rec.Header().Get("Content-Type") == "application/octet-stream" {
 		*saved = rec.Body.String()
-		answer = strings.Replace(answer, *saved, "(a download)", 1)
+		output = strings.Replace(output, *saved, "(a download)", 1)
 	}
 	if c.Verb == "good" && rec.Code != 200 || c.Verb == "bad" && (rec.Code < 400 || rec.Code > 499 || rec.Code == 404 || rec.Code == 405) {
 		t.Errorf("%s: %d %s is no answer to what is %s", c.Pos, rec.Code, rec.Body, c.Verb)
 	}
 	if c.Verb != "good" || method != "GET" || route.Local {
-		return answer
+		return output
 	}
 	for _, mode := range []struct {
 		name string
 		mode state.ReadMode
 	}{{"stale", state.Stale}, {"consistent", state.Consistent}} {
-		rec, got := ask(with(target, mode.name))
-		asked := w.store.Modes()
-		if w.guard != nil && mode.mode == state.Consistent && len(asked) > 0 {
-			asked = asked[1:] // the first is for the token
+		rec, got := send(withParam(target, mode.name))
+		barriers := w.store.Modes()
+		if w.guard != nil && mode.mode == state.Consistent && len(barriers) > 0 {
+			barriers = barriers[1:] // the first is for the token
 		}
-		if len(asked) > 1 || len(asked) == 1 && asked[0] != mode.mode {
-			t.Errorf("%s: ?%s made the barriers %v", c.Pos, mode.name, asked)
+		if len(barriers) > 1 || len(barriers) == 1 && barriers[0] != mode.mode {
+			t.Errorf("%s: ?%s made the barriers %v", c.Pos, mode.name, barriers)
 		}
 		if rec.Header().Get("Content-Type") == "application/octet-stream" {
 			got = strings.Replace(got, rec.Body.String(), "(a download)", 1)
 		}
-		answer = strings.TrimSuffix(answer, "\n") + "\n?" + mode.name + ": " + difference(answer, got)
+		output = strings.TrimSuffix(output, "\n") + "\n?" + mode.name + ": " + difference(output, got)
 	}
-	return answer
+	return output
 }
 
-// with returns the target with one more parameter.
-func with(target, parameter string) string {
+// withParam returns the target with one more parameter.
+func withParam(target, parameter string) string {
 	if strings.Contains(target, "?") {
 		return target + "&" + parameter
 	}
@@ -121,26 +121,26 @@ func with(target, parameter string) string {
 
 // difference returns the lines of b that are not in a.
 func difference(a, b string) string {
-	has := strings.Split(strings.TrimSuffix(a, "\n"), "\n")
-	var more []string
+	known := strings.Split(strings.TrimSuffix(a, "\n"), "\n")
+	var added []string
 	for _, line := range strings.Split(strings.TrimSuffix(b, "\n"), "\n") {
-		if !slices.Contains(has, line) {
-			more = append(more, line)
+		if !slices.Contains(known, line) {
+			added = append(added, line)
 		}
 	}
-	if len(more) == 0 {
+	if len(added) == 0 {
 		return "the same"
 	}
-	return strings.Join(more, "; ")
+	return strings.Join(added, "; ")
 }
 
-// refused asks a route for what it does not do, and returns what it does.
-func refused(t *testing.T, a *api.API, path string) string {
+// checkRejections asks a route for what it does not do, and returns what it does.
+func checkRejections(t *testing.T, a *api.API, path string) string {
 	route, ok := a.RouteOf(path)
 	if !ok {
 		t.Fatalf("no route for %s", path)
 	}
-	ask := func(method, target string, status int) *httptest.ResponseRecorder {
+	send := func(method, target string, status int) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		a.ServeHTTP(w, httptest.NewRequest(method, target, nil))
 		if w.Code != status || status != 200 && w.Body.Len() == 0 {
@@ -148,24 +148,24 @@ func refused(t *testing.T, a *api.API, path string) string {
 		}
 		return w
 	}
-	allow := ask("OPTIONS", path, 200).Header().Get("Allow")
+	allow := send("OPTIONS", path, 200).Header().Get("Allow")
 	for _, method := range []string{"GET", "PUT", "POST", "DELETE", "PATCH"} {
 		if slices.Contains(route.Names(), method) {
 			continue
 		}
-		if w := ask(method, path, 405); w.Header().Get("Allow") != allow {
+		if w := send(method, path, 405); w.Header().Get("Allow") != allow {
 			t.Errorf("%s %s: the methods are %q, to OPTIONS they were %q", method, path, w.Header().Get("Allow"), allow)
 		}
 	}
 	lines := []string{"Allow: " + allow}
 	for _, method := range route.Methods {
-		ask(method.Name, path+"?wait=soon", 400)
-		ask(method.Name, path+"?stale&consistent", 400)
-		takes := "no parameters of its own"
+		send(method.Name, path+"?wait=soon", 400)
+		send(method.Name, path+"?stale&consistent", 400)
+		params := "no parameters of its own"
 		for i, p := range method.Parameters {
-			takes = map[bool]string{true: "", false: takes + ", "}[i == 0] + p.Name
+			params = map[bool]string{true: "", false: params + ", "}[i == 0] + p.Name
 		}
-		lines = append(lines, method.Name+" takes "+takes)
+		lines = append(lines, method.Name+" takes "+params)
 	}
 	return strings.Join(lines, "\n")
 }
@@ -176,20 +176,20 @@ var exempt = map[string]string{
 	"good GET /v1/agent/metrics/stream":        "it does not end: see TestMetricsAreStreamedUntilTheClientGoes",
 }
 
-// absent returns the rows that are missing, in order.
-func (tb *table) absent() (rows []string) {
-	need := func(row string) {
+// missingRows returns the rows that are missing, in order.
+func (tb *table) missingRows() (rows []string) {
+	require := func(row string) {
 		if !tb.rows[row] && exempt[row] == "" {
 			rows = append(rows, row)
 		}
 	}
 	for _, r := range tb.api.Routes() {
-		need("refused " + r.Path)
+		require("refused " + r.Path)
 		for _, method := range r.Names() {
-			need("good " + method + " " + r.Path)
+			require("good " + method + " " + r.Path)
 			if strings.HasSuffix(r.Path, "/") {
-				need("missing " + method + " " + r.Path)
-				need("bad " + method + " " + r.Path)
+				require("missing " + method + " " + r.Path)
+				require("bad " + method + " " + r.Path)
 			}
 		}
 	}

@@ -28,14 +28,14 @@ func TranslateAddresses(datacenter string, h http.Handler) http.Handler {
 	})
 }
 
-// translated returns an answer with translated addresses, if the client wants them.
+// translateResult returns an answer with translated addresses, if the client wants them.
 // It may change value. The datacenter whose catalog answered decides, not the Datacenter
 // of each node, which is out of date after a rename.
-func (c *call) translated(value any, datacenter string) any {
+func (c *call) translateResult(value any, datacenter string) any {
 	if e, ok := value.(QueryExecution); ok {
 		datacenter = e.Datacenter // it may have failed over
 	}
-	if own := c.r.Header.Get(headerTranslate); own == "" || strings.EqualFold(own, datacenter) {
+	if clientDC := c.r.Header.Get(headerTranslate); clientDC == "" || strings.EqualFold(clientDC, datacenter) {
 		return value
 	}
 	switch v := value.(type) {
@@ -68,9 +68,9 @@ func (c *call) translated(value any, datacenter string) any {
 		for i := range v {
 			n, s := Node(*v[i].Node), *v[i].Service
 			translateNode(&n)
-			there := Service{Address: s.Address, Port: s.Port, TaggedAddresses: s.TaggedAddresses}
-			translateService(&there)
-			s.Address, s.Port = there.Address, there.Port
+			translated := Service{Address: s.Address, Port: s.Port, TaggedAddresses: s.TaggedAddresses}
+			translateService(&translated)
+			s.Address, s.Port = translated.Address, translated.Port
 			v[i].Node, v[i].Service = (*catalog.Node)(&n), &s
 		}
 	case QueryExecution:
@@ -89,12 +89,12 @@ func translateNode(n *Node) {
 
 // translateService translates the address of a service in another datacenter.
 func translateService(s *Service) {
-	outside := address.OfService(s.Address, s.Port, s.TaggedAddresses, true).Main
-	s.Address, s.Port = outside.Address, outside.Port
+	wan := address.OfService(s.Address, s.Port, s.TaggedAddresses, true).Main
+	s.Address, s.Port = wan.Address, wan.Port
 }
 
 func translateCatalogService(s *CatalogService) {
-	outside := address.OfService(s.ServiceAddress, s.ServicePort, s.ServiceTaggedAddresses, true).Main
+	wan := address.OfService(s.ServiceAddress, s.ServicePort, s.ServiceTaggedAddresses, true).Main
 	s.Address = address.OfNode(s.Address, s.TaggedAddresses, true).Main.Address
-	s.ServiceAddress, s.ServicePort = outside.Address, outside.Port
+	s.ServiceAddress, s.ServicePort = wan.Address, wan.Port
 }

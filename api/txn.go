@@ -18,14 +18,14 @@ const txnPath = "/v1/txn"
 // txnRoutes is the route of transactions: operations that take effect together
 // or not at all (state.Operation).
 func (a *API) txnRoutes() []route {
-	return []route{{path: txnPath, to: anyone, deletes: true, methods: []method{{"PUT", "", eachOperation, a.txn}}}}
+	return []route{{path: txnPath, audience: anyone, deletes: true, methods: []method{{"PUT", "", perOperation, a.txn}}}}
 }
 
 // maxTxn is the default of Config.MaxTxn, in bytes. Consul has the same limit.
 const maxTxn = 512 * 1024
 
-// txnAnswer is the answer of /v1/txn. One of its two fields is null.
-type txnAnswer struct {
+// txnResponse is the answer of /v1/txn. One of its two fields is null.
+type txnResponse struct {
 	Results []txnResult
 	Errors  []txnError
 }
@@ -49,19 +49,19 @@ type txnError struct {
 // that was rolled back is answered with 409 and an error for each operation
 // that failed.
 func (a *API) txn(c *call) (any, error) {
-	ops, err := a.operations(c)
+	ops, err := a.parseOperations(c)
 	if err != nil {
 		return nil, err
 	}
 	writes := slices.ContainsFunc(ops, func(op state.Operation) bool { return op.Verb.Writes() })
 	if writes { // even with ?stale
-		if err := a.judgeNewest(c); err != nil {
+		if err := a.checkPermissionAfterBarrier(c); err != nil {
 			return nil, err
 		}
 	}
-	switch refused := a.refusedOperations(c, ops); {
-	case refused != nil:
-		return c.outcome(state.Outcome{Errors: refused}), nil
+	switch denied := a.deniedOperations(c, ops); {
+	case denied != nil:
+		return c.txnOutcomeResponse(state.Outcome{Errors: denied}), nil
 	case writes && !slices.ContainsFunc(ops, lacksSession):
 		return a.txnWrite(c, ops)
 	}
@@ -70,14 +70,14 @@ func (a *API) txn(c *call) (any, error) {
 		return nil, err
 	}
 	if writes {
-		return c.outcome(hopeless(v, ops)), nil
+		return c.txnOutcomeResponse(missingSessionOutcome(v, ops)), nil
 	}
-	a.setReadHeaders(c, v.Shown())
+	a.setReadHeaders(c, v.ClientIndex())
 	out := v.ReadTxn(ops)
 	if len(out.Errors) > 0 || len(out.Results) < len(ops) {
 		err = state.ConfirmAbsence(a.cfg.Store)
 	}
-	return c.outcome(out), err
+	return c.txnOutcomeResponse(out), err
 }
 
 // lacksSession reports whether an operation on a lock names no session.
@@ -85,10 +85,10 @@ func lacksSession(op state.Operation) bool {
 	return (op.Verb == state.VerbLock || op.Verb == state.VerbUnlock) && op.Entry.Session == ""
 }
 
-// hopeless answers a transaction that has an operation without a session. It
+// missingSessionOutcome answers a transaction that has an operation without a session. It
 // need not go through the log to fail. Like Consul's answer, this one says what
 // is wrong with every operation.
-func hopeless(v *state.View, ops []state.Operation) state.Outcome {
+func missingSessionOutcome(v *state.View, ops []state.Operation) state.Outcome {
 	out := v.ReadTxn(ops) // of the writes, nothing stays
 	for i, e := range out.Errors {
 		if lacksSession(ops[e.Op]) {
@@ -101,7 +101,7 @@ func hopeless(v *state.View, ops []state.Operation) state.Outcome {
 func (a *API) txnWrite(c *call, ops []state.Operation) (any, error) {
 	for _, op := range ops {
 		if op.Verb.Writes() && op.Row != nil && (op.Row.Service != nil || len(op.Row.Checks) > 0) {
-			a.warnOfOwner(c, op.Row.Node.Node, "what is changed here and not there it changes back")
+			a.warnIfAgentOwned(c, op.Row.Node.Node, "what is changed here and not there it changes back")
 		}
 	}
 	res, err := a.cfg.Store.Write(c.r.Context(), state.TxnCommand(ops))
@@ -115,27 +115,27 @@ func (a *API) txnWrite(c *call, ops []state.Operation) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.outcome(out), nil
+	return c.txnOutcomeResponse(out), nil
 }
 
-// outcome returns the answer for the outcome of a transaction.
-func (c *call) outcome(out state.Outcome) any {
+// txnOutcomeResponse returns the answer for the outcome of a transaction.
+func (c *call) txnOutcomeResponse(out state.Outcome) any {
 	if len(out.Errors) > 0 {
-		return withStatus{http.StatusConflict, txnAnswer{Errors: mapped(out.Errors, func(e state.OpError) txnError {
+		return withStatus{http.StatusConflict, txnResponse{Errors: mapSlice(out.Errors, func(e state.OpError) txnError {
 			return txnError{e.Op, e.What}
 		})}}
 	}
-	return txnAnswer{Results: mapped(visible(c, out.Results, c.seesResult), func(r state.OpResult) txnResult {
+	return txnResponse{Results: mapSlice(filterByACL(c, out.Results, c.canReadResult), func(r state.OpResult) txnResult {
 		res := txnResult{KV: r.Entry}
 		switch {
 		case r.Node != nil:
-			n := nodeShape(r.Node)
+			n := toAPINode(r.Node)
 			res.Node = &n
 		case r.Service != nil:
-			s := serviceShape(r.Service)
+			s := toAPIService(r.Service)
 			res.Service = &s
 		case r.Check != nil:
-			ch := checkShape(r.Check)
+			ch := toAPICheck(r.Check)
 			if ch.ServiceID == "" {
 				ch.ServiceTags = nil // as in Consul
 			}
@@ -145,9 +145,9 @@ func (c *call) outcome(out state.Outcome) any {
 	})}
 }
 
-// operations reads and checks the operations in the body. What the stores would
+// parseOperations reads and checks the operations in the body. What the stores would
 // refuse in every state is refused here, before it gets into the log.
-func (a *API) operations(c *call) ([]state.Operation, error) {
+func (a *API) parseOperations(c *call) ([]state.Operation, error) {
 	b, err := c.body(int64(a.cfg.MaxTxn))
 	if err != nil {
 		return nil, err
@@ -158,10 +158,10 @@ func (a *API) operations(c *call) ([]state.Operation, error) {
 	}
 	ops := make([]state.Operation, len(list))
 	for i := range list {
-		if ops[i], err = a.operation(&list[i], c.warn); err != nil {
-			var wrong *Error
-			if errors.As(err, &wrong) {
-				err = &Error{wrong.kind, fmt.Sprintf("Operation %d: %s", i, wrong.text)}
+		if ops[i], err = a.parseOperation(&list[i], c.warn); err != nil {
+			var apiErr *Error
+			if errors.As(err, &apiErr) {
+				err = &Error{apiErr.kind, fmt.Sprintf("Operation %d: %s", i, apiErr.text)}
 			}
 			return nil, err
 		}
@@ -169,13 +169,13 @@ func (a *API) operations(c *call) ([]state.Operation, error) {
 	return ops, nil
 }
 
-// operation checks one operation. warn is told what has no effect.
-func (a *API) operation(op *txnOp, warn func(string)) (state.Operation, error) {
+// parseOperation checks one operation. warn is told what has no effect.
+func (a *API) parseOperation(op *txnOp, warn func(string)) (state.Operation, error) {
 	switch {
 	case op.count() != 1:
 		return state.Operation{}, Invalidf("Must have one of KV, Node, Service and Check, not %d", op.count())
 	case op.KV != nil:
-		return op.KV.operation(a.cfg.MaxValue)
+		return op.KV.toOperation(a.cfg.MaxValue)
 	}
 	reg, index, name := op.registration()
 	verb, ok := state.ParseVerb(name, false)
@@ -187,33 +187,33 @@ func (a *API) operation(op *txnOp, warn func(string)) (state.Operation, error) {
 		return out, Invalidf("A transaction is for one datacenter: name %.40q in ?dc=, not in an operation", reg.Datacenter)
 	}
 	if verb == state.VerbSet || verb == state.VerbCAS {
-		row, err := registrationOf(&reg, a.cfg.Datacenter, warn)
+		row, err := toRegistration(&reg, a.cfg.Datacenter, warn)
 		out.Row = &row
 		return out, err
 	}
-	row, err := op.namedRow(reg)
+	row, err := op.rowKey(reg)
 	out.Row = &row
 	return out, err
 }
 
-// operation checks an operation on a key. maxValue limits the value's length,
+// toOperation checks an operation on a key. maxValue limits the value's length,
 // in bytes.
-func (k *txnKV) operation(maxValue int) (state.Operation, error) {
+func (k *txnKV) toOperation(maxValue int) (state.Operation, error) {
 	verb, ok := state.ParseVerb(k.Verb, true)
 	op := state.Operation{Verb: verb, Index: k.Index, Entry: &kv.Entry{Key: k.Key, Value: k.Value, Flags: k.Flags, Session: k.Session}}
-	tree := verb == state.VerbGetTree || verb == state.VerbDeleteTree
+	isTree := verb == state.VerbGetTree || verb == state.VerbDeleteTree
 	switch {
 	case !ok:
 		return op, Invalidf("Unknown verb %.40q: expected set, cas, lock, unlock, get, get-or-empty, get-tree, "+
 			"check-index, check-session, check-not-exists, delete, delete-tree or delete-cas", k.Verb)
-	case tree && len(k.Key) > kv.MaxKey:
+	case isTree && len(k.Key) > kv.MaxKey:
 		return op, Invalidf("Prefix of %d bytes: at most %d are taken", len(k.Key), kv.MaxKey)
 	case verb != state.VerbGetTree && k.Key == "": // a get-tree without a key reads all keys
 		return op, Invalidf("Must provide key: the field KV.Key is missing or empty")
 	case len(k.Value) > maxValue:
 		return op, tooLargef("Value for key %.100q is too large (%d > %d bytes)", k.Key, len(k.Value), maxValue)
 	}
-	if !tree {
+	if !isTree {
 		if err := kv.ValidateKey(k.Key); err != nil {
 			return op, Invalidf("%v", err)
 		}
@@ -240,8 +240,8 @@ func (op *txnOp) registration() (reg CatalogRegistration, index uint64, verb str
 	return CatalogRegistration{Node: c.Node, SkipNodeUpdate: true, Checks: []CatalogCheckBody{c}}, c.ModifyIndex, op.Check.Verb
 }
 
-// namedRow checks an operation that only names its row, such as a delete.
-func (op *txnOp) namedRow(reg CatalogRegistration) (catalog.Registration, error) {
+// rowKey checks an operation that only names its row, such as a delete.
+func (op *txnOp) rowKey(reg CatalogRegistration) (catalog.Registration, error) {
 	row := catalog.Registration{Node: catalog.Node{Node: reg.Node, ID: reg.ID}}
 	id := reg.Node + reg.ID
 	switch {
@@ -318,8 +318,8 @@ type txnCheck struct {
 func decodeTxn(b []byte) ([]txnOp, error) {
 	var raw []json.RawMessage
 	if err := json.Unmarshal(b, &raw); err != nil {
-		if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
-			return nil, Invalidf("Failed to parse body: expected a list of operations, got %s", wrong.Value)
+		if typeErr := (*json.UnmarshalTypeError)(nil); errors.As(err, &typeErr) {
+			return nil, Invalidf("Failed to parse body: expected a list of operations, got %s", typeErr.Value)
 		}
 		return nil, Invalidf("Failed to parse body: %v", err)
 	}

@@ -33,7 +33,7 @@ func FuzzTxnBody(f *testing.F) {
 		}
 		var ops []state.Operation
 		for i := range list {
-			op, err := a.operation(&list[i], func(string) {})
+			op, err := a.parseOperation(&list[i], func(string) {})
 			if err != nil {
 				return
 			}
@@ -54,15 +54,15 @@ func FuzzTxnBody(f *testing.F) {
 // What bounds a value of PUT /v1/kv bounds one within a transaction too.
 func TestMaxValueAppliesInTransaction(t *testing.T) {
 	a := New(Config{Datacenter: "dc1", MaxValue: 3})
-	for value, taken := range map[string]bool{"123": true, "1234": false} {
-		_, err := a.operation(&txnOp{KV: &txnKV{Verb: "set", Key: "k", Value: []byte(value)}}, nil)
-		if (err == nil) != taken || !taken && !strings.Contains(err.Error(), "too large (4 > 3 bytes)") {
+	for value, accepted := range map[string]bool{"123": true, "1234": false} {
+		_, err := a.parseOperation(&txnOp{KV: &txnKV{Verb: "set", Key: "k", Value: []byte(value)}}, nil)
+		if (err == nil) != accepted || !accepted && !strings.Contains(err.Error(), "too large (4 > 3 bytes)") {
 			t.Errorf("a value of %d bytes where 3 are taken: %v", len(value), err)
 		}
 	}
 }
 
-func TestTransactionWithTooManyOperationsIsRefused(t *testing.T) {
+func TestTransactionWithTooManyOperationsIsRejected(t *testing.T) {
 	op := []byte(`{"KV":{"Verb":"get","Key":"a"}},`)
 	list := func(n int) []byte {
 		return append(append([]byte("["), bytes.TrimSuffix(bytes.Repeat(op, n), []byte(","))...), ']')

@@ -19,10 +19,10 @@ import (
 func TestWakerWakesEveryWatchOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w waker
-		const herds, herd = 3, 5 * wakeAtOnce
+		const rounds, watchesPerRound = 3, 5 * wakeBatchSize
 		var all []*watch
-		for range herds {
-			for range herd {
+		for range rounds {
+			for range watchesPerRound {
 				wt := newWatch(&w)
 				all = append(all, wt)
 				w.wake(wt)
@@ -55,17 +55,17 @@ func TestChangesGoThroughWaker(t *testing.T) {
 	}
 }
 
-// memory is a Store that has only views.
-type memory struct {
+// viewStore is a Store that has only views.
+type viewStore struct {
 	Store
 	view atomic.Pointer[state.View]
 }
 
-func (m *memory) View() *state.View { return m.view.Load() }
+func (m *viewStore) View() *state.View { return m.view.Load() }
 
-func (*memory) Barrier(context.Context, state.ReadMode) error { return nil }
+func (*viewStore) Barrier(context.Context, state.ReadMode) error { return nil }
 
-func (m *memory) put(t *testing.T, key string) {
+func (m *viewStore) put(t *testing.T, key string) {
 	next, _, notify, err := m.View().Apply(state.KVCommand(kv.Command{Key: key, Value: []byte{byte(m.View().Index)}}))
 	if err != nil {
 		t.Fatal(err)
@@ -77,14 +77,14 @@ func (m *memory) put(t *testing.T, key string) {
 // However a blocking query ends, none of its watches is left in the Store's
 // trees, where it would stay until a change of what was read.
 func TestBlockingQueryStopsItsWatch(t *testing.T) {
-	for name, end := range map[string]func(index *uint64, m *memory, cancel func()){
-		"answered":  func(index *uint64, m *memory, _ func()) { *index = 12; m.put(t, "a") },
-		"timed out": func(*uint64, *memory, func()) { time.Sleep(time.Hour) }, // virtual time
-		"given up":  func(_ *uint64, _ *memory, cancel func()) { cancel() },
+	for name, end := range map[string]func(index *uint64, m *viewStore, cancel func()){
+		"answered":  func(index *uint64, m *viewStore, _ func()) { *index = 12; m.put(t, "a") },
+		"timed out": func(*uint64, *viewStore, func()) { time.Sleep(time.Hour) }, // virtual time
+		"given up":  func(_ *uint64, _ *viewStore, cancel func()) { cancel() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := &memory{}
+				m := &viewStore{}
 				m.view.Store(&state.View{Index: 11, KV: kv.New(), Catalog: catalog.New()})
 				m.put(t, "a")
 				a := New(Config{Store: m})

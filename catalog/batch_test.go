@@ -12,16 +12,16 @@ import (
 // does, however the commands are cut into batches.
 func TestBatchWakesWaitersWhoseIndexChanged(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
-	s, qs := New(), questions()
+	s, reads := New(), newTrackedReads()
 	woken := 0
 	commands := testdepth.Pick(300, 1200, 3000)
 	for index := uint64(0); index < uint64(commands); {
-		for _, q := range qs {
+		for _, q := range reads {
 			q.w = radix.NewWaiter(nil)
-			_, q.index = q.ask(s, q.w)
+			_, q.index = q.run(s, q.w)
 		}
-		all := radix.NewWaiter(nil)
-		_, before := s.AllInstances(all)
+		allWaiter := radix.NewWaiter(nil)
+		_, before := s.AllInstances(allWaiter)
 		txn := s.Txn()
 		for range 1 + rng.IntN(6) {
 			c := randomCommand(rng, index)
@@ -33,20 +33,20 @@ func TestBatchWakesWaitersWhoseIndexChanged(t *testing.T) {
 		}
 		s = txn.Commit()
 		txn.Notify()
-		for _, q := range qs {
-			_, now := q.ask(s, nil)
-			if q.w.Fired() != (now != q.index) {
-				t.Fatalf("%d: %c%q: index %d after %d, fired %v", index, q.about, q.name, now, q.index, q.w.Fired())
+		for _, q := range reads {
+			_, newIndex := q.run(s, nil)
+			if q.w.Fired() != (newIndex != q.index) {
+				t.Fatalf("%d: %c%q: index %d after %d, fired %v", index, q.topic, q.name, newIndex, q.index, q.w.Fired())
 			}
 			if q.w.Fired() {
 				woken++
 			}
 			q.w.Stop()
 		}
-		if _, now := s.AllInstances(nil); now < before || all.Fired() != (now != before) {
-			t.Fatalf("%d: all instances: index %d after %d, fired %v", index, now, before, all.Fired())
+		if _, newIndex := s.AllInstances(nil); newIndex < before || allWaiter.Fired() != (newIndex != before) {
+			t.Fatalf("%d: all instances: index %d after %d, fired %v", index, newIndex, before, allWaiter.Fired())
 		}
-		all.Stop()
+		allWaiter.Stop()
 	}
 	if woken < commands/3 {
 		t.Errorf("only %d woke: the test says little", woken)
@@ -62,7 +62,7 @@ func TestAllInstancesAgreesWithInstances(t *testing.T) {
 		txn := s.Txn()
 		_ = txn.Apply(index, randomCommand(rng, index))
 		s = txn.Commit()
-		all, at := s.AllInstances(nil)
+		all, gotIndex := s.AllInstances(nil)
 		_, want := s.Services(nil)
 		count := 0
 		for _, name := range []string{"web", "db"} { // Web is web
@@ -71,8 +71,8 @@ func TestAllInstancesAgreesWithInstances(t *testing.T) {
 				want = max(want, i)
 			}
 		}
-		if len(all) != count || at != want {
-			t.Fatalf("%d: %d instances at %d, want %d at %d", index, len(all), at, count, want)
+		if len(all) != count || gotIndex != want {
+			t.Fatalf("%d: %d instances at %d, want %d at %d", index, len(all), gotIndex, count, want)
 		}
 	}
 }

@@ -6,19 +6,19 @@ import (
 	"testing"
 )
 
-// cluster returns a catalog of that many nodes, each alive, and on each an
+// newClusterState returns a catalog of that many nodes, each alive, and on each an
 // instance of the service web with a check.
-func cluster(nodes int) *State {
+func newClusterState(nodes int) *State {
 	txn := New().Txn()
 	for i := range nodes {
-		txn.Apply(uint64(i+1), flip(i, Passing))
+		txn.Apply(uint64(i+1), registerWithStatus(i, Passing))
 	}
 	return txn.Commit()
 }
 
-// flip registers the node with that number, its service, and the status of the
+// registerWithStatus registers the node with that number, its service, and the status of the
 // service's check.
-func flip(node int, status string) Command {
+func registerWithStatus(node int, status string) Command {
 	return Command{Op: OpRegister, Registration: Registration{
 		Node:    Node{Node: fmt.Sprintf("node-%06d", node), Address: fmt.Sprintf("10.%d.%d.%d", node>>16, node>>8&255, node&255)},
 		Service: &Service{Service: "web", Tags: []string{"v1"}, Port: 80},
@@ -34,11 +34,11 @@ func flip(node int, status string) Command {
 func BenchmarkFlip(b *testing.B) {
 	for _, nodes := range []int{100, 10_000} {
 		b.Run(fmt.Sprintf("nodes=%d", nodes), func(b *testing.B) {
-			s := cluster(nodes)
+			s := newClusterState(nodes)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				txn := s.Txn()
-				txn.Apply(uint64(nodes+i+1), flip(i%100, []string{Critical, Passing}[i/100%2]))
+				txn.Apply(uint64(nodes+i+1), registerWithStatus(i%100, []string{Critical, Passing}[i/100%2]))
 				s = txn.Commit()
 				txn.Notify()
 			}
@@ -76,11 +76,11 @@ func BenchmarkRegisterBeside(b *testing.B) {
 
 // BenchmarkRepeat writes what is there already, as anti-entropy does.
 func BenchmarkRepeat(b *testing.B) {
-	s := cluster(10_000)
+	s := newClusterState(10_000)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		txn := s.Txn()
-		txn.Apply(uint64(10_001+i), flip(i%10_000, Passing))
+		txn.Apply(uint64(10_001+i), registerWithStatus(i%10_000, Passing))
 		s = txn.Commit()
 		txn.Notify()
 	}
@@ -90,7 +90,7 @@ func BenchmarkRepeat(b *testing.B) {
 func BenchmarkInstances(b *testing.B) {
 	for _, nodes := range []int{3, 1000} {
 		b.Run(fmt.Sprintf("instances=%d", nodes), func(b *testing.B) {
-			s := cluster(nodes)
+			s := newClusterState(nodes)
 			b.ReportAllocs()
 			for b.Loop() {
 				if instances, _ := s.Instances("web", nil); len(instances) != nodes {

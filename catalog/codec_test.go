@@ -53,7 +53,7 @@ func sampleQuery() *Query {
 	}
 }
 
-func TestDecodeCommandInvertsAppendCommand(t *testing.T) {
+func TestCommandsRoundTrip(t *testing.T) {
 	for _, c := range []Command{
 		sample(),
 		{Op: OpRegister, Registration: Registration{Node: Node{Node: "n", Address: "a"}}},
@@ -79,15 +79,15 @@ func TestDecodeCommandInvertsAppendCommand(t *testing.T) {
 	}
 }
 
-func TestDecodeCommandRefuses(t *testing.T) {
+func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
 	register := func(change func(*Registration)) []byte {
 		c := sample()
 		change(&c.Registration)
 		return AppendCommand(nil, c)
 	}
-	many := map[string]string{}
+	tooMuchMeta := map[string]string{}
 	for i := range MaxMeta + 1 {
-		many[strings.Repeat("k", i+1)] = ""
+		tooMuchMeta[strings.Repeat("k", i+1)] = ""
 	}
 	swapped := bytes.Replace(AppendCommand(nil, sample()), []byte("\x03lan\x0810.0.0.1\x03wan\x071.2.3.4"),
 		[]byte("\x03wan\x071.2.3.4\x03lan\x0810.0.0.1"), 1)
@@ -102,7 +102,7 @@ func TestDecodeCommandRefuses(t *testing.T) {
 		{"bytes left over", append(AppendCommand(nil, sample()), 0), wire.ErrTrailing},
 		{"a long name", register(func(r *Registration) { r.Node.Node = strings.Repeat("n", MaxName+1) }), wire.ErrTooLong},
 		{"a long output", register(func(r *Registration) { r.Checks[0].Output = strings.Repeat("n", MaxOutput+1) }), wire.ErrTooLong},
-		{"too much meta", register(func(r *Registration) { r.Node.Meta = many }), wire.ErrTooLong},
+		{"too much meta", register(func(r *Registration) { r.Node.Meta = tooMuchMeta }), wire.ErrTooLong},
 		{"too many tags", register(func(r *Registration) { r.Service.Tags = make([]string, MaxTags+1) }), wire.ErrTooLong},
 		{"too many checks", register(func(r *Registration) { r.Checks = make([]Check, MaxChecks+1) }), wire.ErrTooLong},
 		{"a map in disorder", swapped, wire.ErrValue},
@@ -118,8 +118,8 @@ func TestDecodeCommandRefuses(t *testing.T) {
 	}
 }
 
-func TestApplyRefusesInvalidCommands(t *testing.T) {
-	for name, spoil := range map[string]func(*Registration){
+func TestApplyRejectsInvalidCommands(t *testing.T) {
+	for name, mutate := range map[string]func(*Registration){
 		"no node name":               func(r *Registration) { r.Node.Node = "" },
 		"a separator in a node name": func(r *Registration) { r.Node.Node = "n\x00x" },
 		"a node name not of UTF-8":   func(r *Registration) { r.Node.Node = "\xff" },
@@ -141,7 +141,7 @@ func TestApplyRefusesInvalidCommands(t *testing.T) {
 	} {
 		c := sample()
 		c.Registration.SkipNodeUpdate = false
-		spoil(&c.Registration)
+		mutate(&c.Registration)
 		txn := New().Txn()
 		if err := txn.Apply(1, c); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: got %v", name, err)
@@ -178,8 +178,8 @@ func TestNormalizeDoesNotModifyRegistration(t *testing.T) {
 	}
 }
 
-// filled returns a state with something in every table.
-func filled(t *testing.T) *State {
+// populatedState returns a state with something in every table.
+func populatedState(t *testing.T) *State {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(5, 7))
 	txn := New().Txn()
@@ -200,9 +200,9 @@ func filled(t *testing.T) *State {
 	return s
 }
 
-func TestLoadRefusesADamagedSnapshot(t *testing.T) {
+func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 	var b bytes.Buffer
-	if err := filled(t).Save(&b); err != nil {
+	if err := populatedState(t).Save(&b); err != nil {
 		t.Fatal(err)
 	}
 	for n := range b.Len() {
@@ -211,7 +211,7 @@ func TestLoadRefusesADamagedSnapshot(t *testing.T) {
 		}
 	}
 	node := string(appendIndexes(appendNode(nil, &Node{Node: "n", Address: "a", ID: "i"}), 1, 1))
-	twin := string(appendIndexes(appendNode(nil, &Node{Node: "m", Address: "a", ID: "i"}), 1, 1))
+	sameID := string(appendIndexes(appendNode(nil, &Node{Node: "m", Address: "a", ID: "i"}), 1, 1))
 	service := func(node string) string {
 		s := Service{ID: "s", Service: "s", Weights: Weights{1, 1}}
 		return string(appendIndexes(appendService(wire.AppendString(nil, node), &s), 1, 1))
@@ -220,12 +220,12 @@ func TestLoadRefusesADamagedSnapshot(t *testing.T) {
 		c := Check{Node: node, CheckID: "c", Status: Passing, ServiceID: service}
 		return string(appendIndexes(appendCheck(nil, &c), 1, 1)) // before version 4, which adds the definition
 	}
-	place := string(appendCoordinate(nil, &Coordinate{"n", coordinate.Origin()}))
+	coord := string(appendCoordinate(nil, &Coordinate{"n", coordinate.Origin()}))
 	query := func(id, name string) string {
 		q := Query{ID: id, Name: name, Service: ServiceQuery{Service: "s"}}
 		return string(appendIndexes(appendQuery(nil, &q), 1, 1))
 	}
-	frames := func(payloads ...string) error {
+	loadFrames := func(payloads ...string) error {
 		var b []byte
 		for _, p := range payloads {
 			b = wire.AppendFrame(b, []byte(p))
@@ -234,31 +234,31 @@ func TestLoadRefusesADamagedSnapshot(t *testing.T) {
 		return err
 	}
 	for name, err := range map[string]error{
-		"another kind of snapshot": frames("logcata\x01\x00\x00\x00\x00\x00\x00"),
-		"a node twice":             frames("catalog\x01\x00\x02\x00\x00\x00\x00", node, node),
-		"an ID twice":              frames("catalog\x01\x00\x02\x00\x00\x00\x00", node, twin),
-		"a service of nothing":     frames("catalog\x01\x00\x01\x01\x00\x00\x00", node, service("x")),
-		"a service twice":          frames("catalog\x01\x00\x01\x02\x00\x00\x00", node, service("n"), service("n")),
-		"a check of nothing":       frames("catalog\x01\x00\x01\x00\x01\x00\x00", node, check("n", "s")),
-		"a check of no node":       frames("catalog\x01\x00\x00\x00\x01\x00\x00", check("n", "")),
-		"a check of another case":  frames("catalog\x01\x00\x01\x00\x01\x00\x00", node, check("N", "")),
-		"a check twice":            frames("catalog\x01\x00\x01\x00\x02\x00\x00", node, check("n", ""), check("n", "")),
-		"a coordinate of nothing":  frames("catalog\x02\x00\x00\x00\x00\x00\x00\x01", place),
-		"a coordinate twice":       frames("catalog\x02\x00\x01\x00\x00\x00\x00\x02", node, place, place),
-		"a query twice":            frames("catalog\x04\x00\x00\x00\x00\x00\x00\x00\x02", query("i", "a"), query("i", "b")),
-		"a mark without topic":     frames("catalog\x01\x00\x00\x00\x00\x01\x00", "\x00\x01"),
+		"another kind of snapshot": loadFrames("logcata\x01\x00\x00\x00\x00\x00\x00"),
+		"a node twice":             loadFrames("catalog\x01\x00\x02\x00\x00\x00\x00", node, node),
+		"an ID twice":              loadFrames("catalog\x01\x00\x02\x00\x00\x00\x00", node, sameID),
+		"a service of nothing":     loadFrames("catalog\x01\x00\x01\x01\x00\x00\x00", node, service("x")),
+		"a service twice":          loadFrames("catalog\x01\x00\x01\x02\x00\x00\x00", node, service("n"), service("n")),
+		"a check of nothing":       loadFrames("catalog\x01\x00\x01\x00\x01\x00\x00", node, check("n", "s")),
+		"a check of no node":       loadFrames("catalog\x01\x00\x00\x00\x01\x00\x00", check("n", "")),
+		"a check of another case":  loadFrames("catalog\x01\x00\x01\x00\x01\x00\x00", node, check("N", "")),
+		"a check twice":            loadFrames("catalog\x01\x00\x01\x00\x02\x00\x00", node, check("n", ""), check("n", "")),
+		"a coordinate of nothing":  loadFrames("catalog\x02\x00\x00\x00\x00\x00\x00\x01", coord),
+		"a coordinate twice":       loadFrames("catalog\x02\x00\x01\x00\x00\x00\x00\x02", node, coord, coord),
+		"a query twice":            loadFrames("catalog\x04\x00\x00\x00\x00\x00\x00\x00\x02", query("i", "a"), query("i", "b")),
+		"a mark without topic":     loadFrames("catalog\x01\x00\x00\x00\x00\x01\x00", "\x00\x01"),
 	} {
 		if !errors.Is(err, wire.ErrValue) {
 			t.Errorf("%s: got %v", name, err)
 		}
 	}
-	if err := frames("catalog\x05\x00\x00\x00\x00\x00\x00\x00\x00"); !errors.Is(err, wire.ErrNewer) {
+	if err := loadFrames("catalog\x05\x00\x00\x00\x00\x00\x00\x00\x00"); !errors.Is(err, wire.ErrNewer) {
 		t.Errorf("a later version: got %v", err)
 	}
-	if err := frames("catalog\x04\x00\x00\x00\x00\x00\x00\x00\x02", query("i", "a"), query("j", "A")); !errors.Is(err, ErrConflict) {
+	if err := loadFrames("catalog\x04\x00\x00\x00\x00\x00\x00\x00\x02", query("i", "a"), query("j", "A")); !errors.Is(err, ErrConflict) {
 		t.Errorf("two queries of one name: got %v", err)
 	}
-	if err := frames("catalog\x01\x00\x01\x01\x01\x00\x00", node, service("n"), check("n", "s")); err != nil {
+	if err := loadFrames("catalog\x01\x00\x01\x01\x01\x00\x00", node, service("n"), check("n", "s")); err != nil {
 		t.Errorf("the frames of this test do not load: %v", err)
 	}
 }
@@ -275,8 +275,8 @@ func FuzzDecodeCommand(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := DecodeCommand(AppendCommand(nil, c))
-		if d := cmp.Diff(c, again, cmpopts.EquateEmpty()); err != nil || d != "" {
+		decoded, err := DecodeCommand(AppendCommand(nil, c))
+		if d := cmp.Diff(c, decoded, cmpopts.EquateEmpty()); err != nil || d != "" {
 			t.Fatalf("decoding twice: %v\n%s", err, d)
 		}
 		txn := New().Txn()
@@ -299,11 +299,11 @@ func FuzzLoad(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again := reload(t, s); again.Hash() != s.Hash() {
+		if loaded := reload(t, s); loaded.Hash() != s.Hash() {
 			t.Fatal("a state differs from its own snapshot")
 		}
-		for _, q := range questions() {
-			q.ask(s, nil)
+		for _, q := range newTrackedReads() {
+			q.run(s, nil)
 		}
 		txn := s.Txn()
 		for _, n := range nodeNames {

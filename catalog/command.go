@@ -37,22 +37,22 @@ type Command struct {
 // registration has the second version only if it contains something that the
 // first cannot express.
 const (
-	commandVersion  = 1
-	definingVersion = 2 // a registration with the definitions of its checks
+	commandVersion          = 1
+	checkDefinitionsVersion = 2 // a registration with the definitions of its checks
 )
 
 // AppendCommand appends the encoded form of c.
 func AppendCommand(dst []byte, c Command) []byte {
 	version := byte(commandVersion)
-	if c.Op == OpRegister && c.Registration.defines() {
-		version = definingVersion
+	if c.Op == OpRegister && c.Registration.hasCheckDefinitions() {
+		version = checkDefinitionsVersion
 	}
 	dst = append(dst, version, byte(c.Op))
 	switch c.Op {
 	case OpRegister:
 		dst = appendRegistration(dst, &c.Registration)
 	case OpDeregister:
-		dst = appendTexts(dst, c.Deregistration.Node, c.Deregistration.ServiceID, c.Deregistration.CheckID)
+		dst = appendFields(dst, c.Deregistration.Node, c.Deregistration.ServiceID, c.Deregistration.CheckID)
 	case OpReap:
 		dst = wire.AppendUvarint(dst, c.UpTo)
 	case OpLocate:
@@ -74,7 +74,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	r := wire.NewReader(b)
 	version := r.Byte()
 	c := Command{Op: Op(r.Byte())}
-	if version != commandVersion && (version != definingVersion || c.Op != OpRegister) {
+	if version != commandVersion && (version != checkDefinitionsVersion || c.Op != OpRegister) {
 		r.Fail(fmt.Errorf("%w: version %d of operation %d", wire.ErrNewer, version, c.Op))
 	}
 	switch c.Op {
@@ -85,7 +85,7 @@ func DecodeCommand(b []byte) (Command, error) {
 	case OpReap:
 		c.UpTo = r.Uvarint()
 	case OpLocate:
-		for range count(r, MaxCoordinates) {
+		for range readCount(r, MaxCoordinates) {
 			c.Coordinates = append(c.Coordinates, decodeCoordinate(r))
 		}
 	case OpCreateQuery, OpUpdateQuery:
@@ -114,15 +114,15 @@ func appendRegistration(dst []byte, r *Registration) []byte {
 		dst = appendCheck(dst, &r.Checks[i])
 	}
 	for i := range r.Checks {
-		if r.defines() {
+		if r.hasCheckDefinitions() {
 			dst = wire.AppendString(dst, r.Checks[i].Definition)
 		}
 	}
 	return dst
 }
 
-// defines reports whether any check has a definition.
-func (r *Registration) defines() bool {
+// hasCheckDefinitions reports whether any check has a definition.
+func (r *Registration) hasCheckDefinitions() bool {
 	return slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Definition != "" })
 }
 
@@ -132,11 +132,11 @@ func decodeRegistration(r *wire.Reader, version byte) Registration {
 		s := decodeService(r)
 		reg.Service = &s
 	}
-	for range count(r, MaxChecks) {
+	for range readCount(r, MaxChecks) {
 		reg.Checks = append(reg.Checks, decodeCheck(r))
 	}
 	for i := range reg.Checks {
-		if version == definingVersion {
+		if version == checkDefinitionsVersion {
 			reg.Checks[i].Definition = r.String(MaxText)
 		}
 	}

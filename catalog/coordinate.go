@@ -22,39 +22,39 @@ const MaxCoordinates = 1024
 // Coordinates returns the coordinates of all nodes that have one, sorted by
 // node name.
 func (s *State) Coordinates(w *radix.Waiter) ([]*Coordinate, uint64) {
-	index := s.marks.index(aboutCoordinates, "", w)
+	index := s.marks.index(topicCoordinates, "", w)
 	return values(s.coordinates, ""), index
 }
 
 // Coordinate returns the coordinate of a node, or nil. Case is ignored.
 func (s *State) Coordinate(node string, w *radix.Waiter) (*Coordinate, uint64) {
-	index := s.marks.index(aboutCoordinate, fold(node), w)
-	c, _ := s.coordinates.Get(fold(node), nil)
+	index := s.marks.index(topicCoordinate, foldName(node), w)
+	c, _ := s.coordinates.Get(foldName(node), nil)
 	return c, index
 }
 
-// locate stores coordinates. They come in batches, so a node that has been
+// updateCoordinates stores coordinates. They come in batches, so a node that has been
 // removed in the meantime is skipped. It is an error if all of them are
 // skipped. If a node has several coordinates in the batch, the last one counts.
-func (t *Txn) locate(list []Coordinate) error {
+func (t *Txn) updateCoordinates(list []Coordinate) error {
 	for _, c := range list {
 		if !c.Coord.Valid() {
-			return fmt.Errorf("%w: the coordinate of %q is not finite or out of bounds", ErrInvalid, clip(c.Node))
+			return fmt.Errorf("%w: the coordinate of %q is not finite or out of bounds", ErrInvalid, abbreviate(c.Node))
 		}
 	}
-	known := map[string]bool{} // never iterated
+	seen := map[string]bool{} // never iterated
 	for _, c := range slices.Backward(list) {
-		node := fold(c.Node)
+		node := foldName(c.Node)
 		n, ok := t.nodes.Get(node)
-		if !ok || known[node] {
+		if !ok || seen[node] {
 			continue
 		}
-		known[node] = true
+		seen[node] = true
 		if old, ok := t.coordinates.Get(node); !ok || *old != (Coordinate{n.Node, c.Coord}) {
 			t.putCoordinate(node, &Coordinate{n.Node, c.Coord})
 		}
 	}
-	if len(known) == 0 {
+	if len(seen) == 0 {
 		return fmt.Errorf("locate %d nodes: %w: none of them is registered", len(list), ErrUnknown)
 	}
 	return nil
@@ -72,8 +72,8 @@ func (t *Txn) removeCoordinate(node string) {
 }
 
 func (t *Txn) markCoordinate(node string) {
-	t.marks.mark(aboutCoordinates, "")
-	t.marks.mark(aboutCoordinate, node)
+	t.marks.mark(topicCoordinates, "")
+	t.marks.mark(topicCoordinate, node)
 }
 
 func appendCoordinate(dst []byte, c *Coordinate) []byte {

@@ -12,17 +12,17 @@ import (
 // The encodings of nodes, services, checks and queries, for both commands and
 // snapshots. They do not include the indexes, because a command has none yet.
 
-// appendTexts appends fields one after the other. It does not write their
+// appendFields appends fields one after the other. It does not write their
 // number, because the decoder knows it.
-func appendTexts(dst []byte, texts ...string) []byte {
-	for _, s := range texts {
+func appendFields(dst []byte, fields ...string) []byte {
+	for _, s := range fields {
 		dst = wire.AppendString(dst, s)
 	}
 	return dst
 }
 
 func appendNode(dst []byte, n *Node) []byte {
-	dst = appendTexts(dst, n.ID, n.Node, n.Address, n.Datacenter)
+	dst = appendFields(dst, n.ID, n.Node, n.Address, n.Datacenter)
 	return appendPairs(appendPairs(dst, n.TaggedAddresses), n.Meta)
 }
 
@@ -38,7 +38,7 @@ func decodeNode(r *wire.Reader) Node {
 }
 
 func appendService(dst []byte, s *Service) []byte {
-	dst = appendTexts(dst, s.Kind, s.ID, s.Service, s.Address)
+	dst = appendFields(dst, s.Kind, s.ID, s.Service, s.Address)
 	dst = appendStrings(dst, s.Tags)
 	dst = wire.AppendUvarint(dst, uint64(len(s.TaggedAddresses)))
 	for _, k := range sortedKeys(s.TaggedAddresses) {
@@ -70,7 +70,7 @@ func decodeService(r *wire.Reader) Service {
 
 // appendCheck omits the fields that are copied from the check's service.
 func appendCheck(dst []byte, c *Check) []byte {
-	return appendTexts(dst, c.Node, c.CheckID, c.Name, c.Status, c.Notes, c.Output, c.ServiceID, c.Type, c.Interval, c.Timeout)
+	return appendFields(dst, c.Node, c.CheckID, c.Name, c.Status, c.Notes, c.Output, c.ServiceID, c.Type, c.Interval, c.Timeout)
 }
 
 func decodeCheck(r *wire.Reader) Check {
@@ -89,7 +89,7 @@ func decodeCheck(r *wire.Reader) Check {
 }
 
 func appendQuery(dst []byte, q *Query) []byte {
-	dst = appendTexts(dst, q.ID, q.Name, q.Session, q.Token, q.Template.Type, q.Template.Regexp)
+	dst = appendFields(dst, q.ID, q.Name, q.Session, q.Token, q.Template.Type, q.Template.Regexp)
 	dst = wire.AppendBool(dst, q.Template.RemoveEmptyTags)
 	s := &q.Service
 	dst = wire.AppendString(dst, s.Service)
@@ -97,7 +97,7 @@ func appendQuery(dst []byte, q *Query) []byte {
 	dst = appendStrings(dst, s.Failover.Datacenters)
 	dst = wire.AppendUvarint(dst, uint64(len(s.Failover.Targets)))
 	for _, t := range s.Failover.Targets {
-		dst = appendTexts(dst, t.Peer, t.Datacenter)
+		dst = appendFields(dst, t.Peer, t.Datacenter)
 	}
 	dst = wire.AppendBool(dst, s.OnlyPassing)
 	dst = appendStrings(dst, s.IgnoreCheckIDs)
@@ -130,14 +130,14 @@ func decodeQuery(r *wire.Reader) Query {
 
 func decodeTargets(r *wire.Reader) []QueryTarget {
 	var list []QueryTarget
-	for range count(r, MaxTags) {
+	for range readCount(r, MaxTags) {
 		list = append(list, QueryTarget{Peer: r.String(MaxName), Datacenter: r.String(MaxName)})
 	}
 	return list
 }
 
-// count reads a number of elements. Each element takes at least one byte.
-func count(r *wire.Reader, limit int) int {
+// readCount reads a number of elements. Each element takes at least one byte.
+func readCount(r *wire.Reader, limit int) int {
 	n := r.Count(1)
 	if n > limit {
 		r.Fail(fmt.Errorf("%w: %d elements, at most %d", wire.ErrTooLong, n, limit))
@@ -147,12 +147,12 @@ func count(r *wire.Reader, limit int) int {
 }
 
 func appendStrings(dst []byte, list []string) []byte {
-	return appendTexts(wire.AppendUvarint(dst, uint64(len(list))), list...)
+	return appendFields(wire.AppendUvarint(dst, uint64(len(list))), list...)
 }
 
 func decodeStrings(r *wire.Reader) []string {
 	var list []string
-	for range count(r, MaxTags) {
+	for range readCount(r, MaxTags) {
 		list = append(list, r.String(MaxName))
 	}
 	return list
@@ -181,7 +181,7 @@ func decodeAddresses(r *wire.Reader) map[string]ServiceAddress {
 }
 
 func decodeMap[V any](r *wire.Reader, value func() V) map[string]V {
-	n := count(r, MaxMeta)
+	n := readCount(r, MaxMeta)
 	if n == 0 {
 		return nil
 	}
@@ -189,7 +189,7 @@ func decodeMap[V any](r *wire.Reader, value func() V) map[string]V {
 	for i := range n {
 		k := r.String(MaxName)
 		if i > 0 && k <= last {
-			r.Fail(fmt.Errorf("%w: key %q after %q", wire.ErrValue, clip(k), clip(last)))
+			r.Fail(fmt.Errorf("%w: key %q after %q", wire.ErrValue, abbreviate(k), abbreviate(last)))
 		}
 		m[k], last = value(), k
 		if r.Err() != nil {
@@ -223,9 +223,9 @@ func (r Row) ModifyIndex() uint64 {
 // sees the changes of the transaction so far. If there is no such node, it
 // returns nil.
 func (t *Txn) Node(name, id string) *Node {
-	name = fold(name)
+	name = foldName(name)
 	if id != "" {
-		name, _ = t.ids.Get(fold(id))
+		name, _ = t.ids.Get(foldName(id))
 	}
 	n, _ := t.nodes.Get(name)
 	return n
@@ -233,13 +233,13 @@ func (t *Txn) Node(name, id string) *Node {
 
 // Service returns a service of a node, or nil. It sees the changes so far.
 func (t *Txn) Service(node, id string) *Service {
-	s, _ := t.services.Get(radix.Key(fold(node), id))
+	s, _ := t.services.Get(radix.Key(foldName(node), id))
 	return s
 }
 
 // Check returns a check on a node, or nil. It sees the changes so far.
 func (t *Txn) Check(node, id string) *Check {
-	c, _ := t.checks.Get(radix.Key(fold(node), id))
+	c, _ := t.checks.Get(radix.Key(foldName(node), id))
 	return c
 }
 
@@ -260,12 +260,12 @@ func AppendRow(dst []byte, row Row) []byte {
 		dst = appendService(append(dst, rowService), row.Service)
 		return appendIndexes(dst, row.Service.CreateIndex, row.Service.ModifyIndex)
 	}
-	dst = appendWholeCheck(append(dst, rowCheck), row.Check)
+	dst = appendFullCheck(append(dst, rowCheck), row.Check)
 	return appendIndexes(dst, row.Check.CreateIndex, row.Check.ModifyIndex)
 }
 
-// appendWholeCheck also appends the fields that appendCheck omits.
-func appendWholeCheck(dst []byte, c *Check) []byte {
+// appendFullCheck also appends the fields that appendCheck omits.
+func appendFullCheck(dst []byte, c *Check) []byte {
 	dst = appendCheck(dst, c)
 	dst = appendStrings(wire.AppendString(dst, c.ServiceName), c.ServiceTags)
 	return wire.AppendString(dst, c.Definition)

@@ -48,7 +48,7 @@ type Execution struct {
 // has those of the first datacenter in the query's failover that has any.
 // Unknown datacenters are skipped. A datacenter that fails counts as one
 // without instances.
-func (s *State) Execute(q *Query, who Asker, elsewhere Elsewhere, rng *rand.Rand) Execution {
+func (s *State) Execute(q *Query, client Asker, elsewhere Elsewhere, rng *rand.Rand) Execution {
 	var e Execution
 	all, _ := s.Instances(q.Service.Service, nil)
 	for _, i := range all {
@@ -58,7 +58,7 @@ func (s *State) Execute(q *Query, who Asker, elsewhere Elsewhere, rng *rand.Rand
 	}
 	if len(e.Instances) > 0 {
 		shuffle(e.Instances, rng)
-		e.Instances, e.Sorted = SortNear(s, s.near(q, who), e.Instances, func(i Instance) string { return i.Node.Node })
+		e.Instances, e.Sorted = SortNear(s, s.nearNode(q, client), e.Instances, func(i Instance) string { return i.Node.Node })
 		return e
 	}
 	for _, dc := range q.Service.Failover.Order(elsewhere.Nearest) {
@@ -79,17 +79,17 @@ func (s *State) Execute(q *Query, who Asker, elsewhere Elsewhere, rng *rand.Rand
 	return e
 }
 
-func shuffle(is []Instance, rng *rand.Rand) {
-	rng.Shuffle(len(is), func(i, j int) { is[i], is[j] = is[j], is[i] })
+func shuffle(instances []Instance, rng *rand.Rand) {
+	rng.Shuffle(len(instances), func(i, j int) { instances[i], instances[j] = instances[j], instances[i] })
 }
 
-// near returns the node that the instances should be near to, or "".
-func (s *State) near(q *Query, who Asker) string {
-	switch near := cmp.Or(who.Near, q.Service.Near); near {
+// nearNode returns the node that the instances should be near to, or "".
+func (s *State) nearNode(q *Query, client Asker) string {
+	switch near := cmp.Or(client.Near, q.Service.Near); near {
 	case NearAgent:
-		return who.Node
+		return client.Node
 	case NearIP:
-		nodes, _ := s.NodesByAddress(who.Addr, nil)
+		nodes, _ := s.NodesByAddress(client.Addr, nil)
 		if len(nodes) == 0 {
 			return ""
 		}
@@ -103,18 +103,18 @@ func (s *State) near(q *Query, who Asker) string {
 // once. nearest has the names of all others, nearest first; names that are not in
 // it are left out.
 func (f *QueryFailover) Order(nearest []string) []string {
-	wish := slices.Clone(nearest[:min(f.NearestN, len(nearest))])
-	wish = append(wish, f.Datacenters...)
+	candidates := slices.Clone(nearest[:min(f.NearestN, len(nearest))])
+	candidates = append(candidates, f.Datacenters...)
 	for _, t := range f.Targets {
 		if t.Peer == "" {
-			wish = append(wish, t.Datacenter)
+			candidates = append(candidates, t.Datacenter)
 		}
 	}
 	var order []string
-	for _, dc := range wish {
-		known := slices.IndexFunc(nearest, func(n string) bool { return strings.EqualFold(n, dc) })
-		if known >= 0 && !slices.Contains(order, nearest[known]) {
-			order = append(order, nearest[known])
+	for _, dc := range candidates {
+		i := slices.IndexFunc(nearest, func(n string) bool { return strings.EqualFold(n, dc) })
+		if i >= 0 && !slices.Contains(order, nearest[i]) {
+			order = append(order, nearest[i])
 		}
 	}
 	return order
@@ -130,18 +130,18 @@ func (s *ServiceQuery) Selects(i Instance) bool {
 		}
 	}
 	for _, tag := range s.Tags {
-		tag, unwanted := strings.CutPrefix(tag, "!")
-		if slices.ContainsFunc(i.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) == unwanted {
+		tag, negated := strings.CutPrefix(tag, "!")
+		if slices.ContainsFunc(i.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) }) == negated {
 			return false
 		}
 	}
-	return contains(i.Node.Meta, s.NodeMeta) && contains(i.Service.Meta, s.ServiceMeta)
+	return containsAll(i.Node.Meta, s.NodeMeta) && containsAll(i.Service.Meta, s.ServiceMeta)
 }
 
-// contains reports whether m has every pair of part.
-func contains(m, part map[string]string) bool {
+// containsAll reports whether m has every pair of part.
+func containsAll(m, subset map[string]string) bool {
 	// unordered: every pair must match, so the order does not matter.
-	for k, v := range part {
+	for k, v := range subset {
 		if got, ok := m[k]; !ok || got != v {
 			return false
 		}
@@ -159,13 +159,13 @@ func SortNear[T any](s *State, near string, list []T, node func(T) string) (sort
 	if from == nil {
 		return list, false
 	}
-	type placed struct {
+	type withDistance struct {
 		value    T
 		distance float64
 	}
-	all := make([]placed, len(list))
+	all := make([]withDistance, len(list))
 	for i, value := range list {
-		all[i] = placed{value, math.Inf(1)}
+		all[i] = withDistance{value, math.Inf(1)}
 		name := node(value)
 		switch to, _ := s.Coordinate(name, nil); {
 		case name == from.Node:
@@ -174,7 +174,7 @@ func SortNear[T any](s *State, near string, list []T, node func(T) string) (sort
 			all[i].distance = from.Coord.DistanceTo(to.Coord).Seconds()
 		}
 	}
-	slices.SortStableFunc(all, func(a, b placed) int { return cmp.Compare(a.distance, b.distance) })
+	slices.SortStableFunc(all, func(a, b withDistance) int { return cmp.Compare(a.distance, b.distance) })
 	sorted = make([]T, len(all))
 	for i, p := range all {
 		sorted[i] = p.value

@@ -8,9 +8,9 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// machines returns a transaction in which these nodes are registered, with
+// txnWithNodes returns a transaction in which these nodes are registered, with
 // the IDs that they are given by.
-func machines(t *testing.T, ids map[string]string) *Txn {
+func txnWithNodes(t *testing.T, ids map[string]string) *Txn {
 	t.Helper()
 	txn := New().Txn()
 	for _, id := range sortedKeys(ids) {
@@ -24,7 +24,7 @@ func machines(t *testing.T, ids map[string]string) *Txn {
 // The beginning of an ID stands for a node if it is that of no other, and long
 // enough not to be a guess.
 func TestNodeByIDPrefixNeedsUniquePrefix(t *testing.T) {
-	s := machines(t, map[string]string{"ab1": "n1", "ab2": "n2", "cd3": "n3", "e": "n4"}).Commit()
+	s := txnWithNodes(t, map[string]string{"ab1": "n1", "ab2": "n2", "cd3": "n3", "e": "n4"}).Commit()
 	for prefix, want := range map[string]string{
 		"ab1": "n1", "AB2": "n2", "cd": "n3", "cd3": "n3",
 		"ab": "", "c": "", "e": "", "": "", "cd34": "", "x1": "",
@@ -41,7 +41,7 @@ func TestNodeByIDPrefixNeedsUniquePrefix(t *testing.T) {
 
 // An ID names a machine, so the name beside it does not matter.
 func TestTxnNodePrefersIDToName(t *testing.T) {
-	txn := machines(t, map[string]string{"ab1": "n1", "ab2": "n2"})
+	txn := txnWithNodes(t, map[string]string{"ab1": "n1", "ab2": "n2"})
 	for _, tc := range []struct{ name, id, want string }{
 		{"n1", "", "n1"}, {"N1", "", "n1"}, {"", "AB2", "n2"}, {"n1", "ab2", "n2"}, {"n1", "cd3", ""}, {"n3", "", ""},
 	} {
@@ -57,12 +57,12 @@ func TestTxnNodePrefersIDToName(t *testing.T) {
 
 // What depends on a node, or on a check, is told when it goes or fails.
 func TestLossesAreRemovedNodesAndRemovedOrCriticalChecks(t *testing.T) {
-	txn := machines(t, map[string]string{"ab1": "n1", "ab2": "N2"})
+	txn := txnWithNodes(t, map[string]string{"ab1": "n1", "ab2": "N2"})
 	check := func(status string) Command {
 		return Command{Op: OpRegister, Registration: Registration{Node: Node{Node: "n2", Address: "10.0.0.1"}, Checks: []Check{{CheckID: "c", Status: status}}}}
 	}
 	for _, step := range []struct {
-		do   Command
+		cmd  Command
 		want []Loss
 	}{
 		{check(Passing), nil},
@@ -73,11 +73,11 @@ func TestLossesAreRemovedNodesAndRemovedOrCriticalChecks(t *testing.T) {
 		{Command{Op: OpDeregister, Deregistration: Deregistration{Node: "n1"}}, nil},
 		{Command{Op: OpDeregister, Deregistration: Deregistration{Node: "n2"}}, []Loss{{"n2", "c"}, {Node: "n2"}}},
 	} {
-		if err := txn.Apply(2, step.do); err != nil {
+		if err := txn.Apply(2, step.cmd); err != nil {
 			t.Fatal(err)
 		}
 		if d := cmp.Diff(step.want, txn.TakeLosses()); d != "" {
-			t.Errorf("after %+v: -want +got\n%s", step.do, d)
+			t.Errorf("after %+v: -want +got\n%s", step.cmd, d)
 		}
 	}
 }
@@ -85,12 +85,12 @@ func TestLossesAreRemovedNodesAndRemovedOrCriticalChecks(t *testing.T) {
 // A State that another one takes the place of, without a transaction between
 // them, wakes whoever waits on it.
 func TestAbandonWakesAllWaiters(t *testing.T) {
-	s := machines(t, map[string]string{"ab1": "n1"}).Commit()
-	there, absent := radix.NewWaiter(nil), radix.NewWaiter(nil)
-	s.Node("n1", there)
+	s := txnWithNodes(t, map[string]string{"ab1": "n1"}).Commit()
+	present, absent := radix.NewWaiter(nil), radix.NewWaiter(nil)
+	s.Node("n1", present)
 	s.Instances("web", absent)
 	s.Abandon()
-	if !there.Fired() || !absent.Fired() {
-		t.Errorf("woken: who waits for a node %v, for a service that is not there %v", there.Fired(), absent.Fired())
+	if !present.Fired() || !absent.Fired() {
+		t.Errorf("woken: who waits for a node %v, for a service that is not there %v", present.Fired(), absent.Fired())
 	}
 }

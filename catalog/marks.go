@@ -14,24 +14,24 @@ import (
 type topic byte
 
 const (
-	aboutNodes         topic = 'N' // Nodes
-	aboutNode          topic = 'n' // Node, by folded name
-	aboutNodeID        topic = 'i' // NodeByID, by folded ID
-	aboutAddress       topic = 'a' // NodesByAddress, by address
-	aboutNodeServices  topic = 's' // NodeServices, by folded node name
-	aboutServices      topic = 'S' // Services
-	aboutInstances     topic = 'h' // Instances, by folded service name
-	aboutNodeChecks    topic = 'c' // NodeChecks, by folded node name
-	aboutServiceChecks topic = 'k' // ServiceChecks, by folded service name
-	aboutStatus        topic = 't' // ChecksInState, by status or AnyState
-	aboutCoordinates   topic = 'C' // Coordinates
-	aboutCoordinate    topic = 'o' // Coordinate, by folded node name
-	aboutQueries       topic = 'Q' // Queries and Resolve
-	aboutQuery         topic = 'q' // Query, by folded ID
+	topicNodes         topic = 'N' // Nodes
+	topicNode          topic = 'n' // Node, by folded name
+	topicNodeID        topic = 'i' // NodeByID, by folded ID
+	topicAddress       topic = 'a' // NodesByAddress, by address
+	topicNodeServices  topic = 's' // NodeServices, by folded node name
+	topicServices      topic = 'S' // Services
+	topicInstances     topic = 'h' // Instances, by folded service name
+	topicNodeChecks    topic = 'c' // NodeChecks, by folded node name
+	topicServiceChecks topic = 'k' // ServiceChecks, by folded service name
+	topicStatus        topic = 't' // ChecksInState, by status or AnyState
+	topicCoordinates   topic = 'C' // Coordinates
+	topicCoordinate    topic = 'o' // Coordinate, by folded node name
+	topicQueries       topic = 'Q' // Queries and Resolve
+	topicQuery         topic = 'q' // Query, by folded ID
 )
 
-// of returns the key of the mark for a name.
-func (about topic) of(name string) string { return string(about) + name }
+// key returns the key of the mark for a name.
+func (t topic) key(name string) string { return string(t) + name }
 
 // marks are the indexes of all answers. While an answer is not empty, its mark
 // is in live, where waiters wait. When the answer becomes empty, the mark moves
@@ -44,11 +44,11 @@ type marks struct {
 
 // index returns the index of the answer to a question, and registers w for the
 // next change of the answer.
-func (m *marks) index(about topic, name string, w *radix.Waiter) uint64 {
-	if mark, ok := m.live.Get(about.of(name), w); ok {
+func (m *marks) index(kind topic, name string, w *radix.Waiter) uint64 {
+	if mark, ok := m.live.Get(kind.key(name), w); ok {
 		return mark
 	}
-	mark, _ := m.tombs.Get(about.of(name), nil)
+	mark, _ := m.tombs.Get(kind.key(name), nil)
 	return max(mark, m.floor)
 }
 
@@ -58,12 +58,12 @@ func (s *State) Tombstones() int { return s.marks.tombs.Len() }
 // indexUnder returns the newest index among all names with a prefix, including
 // names that no longer exist. w, which may be nil, fires when one of them gets
 // a new mark.
-func (m *marks) indexUnder(about topic, prefix string, w *radix.Waiter) uint64 {
+func (m *marks) indexUnder(kind topic, prefix string, w *radix.Waiter) uint64 {
 	index := m.floor
-	for _, mark := range m.live.All(about.of(prefix), w) {
+	for _, mark := range m.live.All(kind.key(prefix), w) {
 		index = max(index, mark)
 	}
-	for _, mark := range m.tombs.All(about.of(prefix), nil) {
+	for _, mark := range m.tombs.All(kind.key(prefix), nil) {
 		index = max(index, mark)
 	}
 	return index
@@ -78,14 +78,14 @@ type marksTxn struct {
 }
 
 // mark notes that the current command changes the answer to a question.
-func (m *marksTxn) mark(about topic, name string) { m.changed = append(m.changed, about.of(name)) }
+func (m *marksTxn) mark(kind topic, name string) { m.changed = append(m.changed, kind.key(name)) }
 
-// settleMarks sets the marks that the command has noted. It runs at the end,
+// flushMarks sets the marks that the command has noted. It runs at the end,
 // when it is known which answers are now empty.
-func (t *Txn) settleMarks() {
+func (t *Txn) flushMarks() {
 	slices.Sort(t.marks.changed)
 	for _, key := range slices.Compact(t.marks.changed) {
-		if t.unanswered(topic(key[0]), key[1:]) {
+		if t.resultIsEmpty(topic(key[0]), key[1:]) {
 			t.marks.live.Delete(key)
 			t.marks.tombs.Insert(key, t.index)
 		} else {
@@ -96,34 +96,34 @@ func (t *Txn) settleMarks() {
 	t.marks.changed = t.marks.changed[:0]
 }
 
-// unanswered reports whether the answer to a question is empty. Questions
+// resultIsEmpty reports whether the answer to a question is empty. Questions
 // without a name always count as answered: there are only a few, so their marks
 // need not be forgotten.
-func (t *Txn) unanswered(about topic, name string) bool {
-	none := false
-	switch about {
-	case aboutNode, aboutNodeServices:
+func (t *Txn) resultIsEmpty(kind topic, name string) bool {
+	isEmpty := false
+	switch kind {
+	case topicNode, topicNodeServices:
 		_, ok := t.nodes.Get(name)
-		none = !ok
-	case aboutCoordinate:
+		isEmpty = !ok
+	case topicCoordinate:
 		_, ok := t.coordinates.Get(name)
-		none = !ok
-	case aboutQuery:
+		isEmpty = !ok
+	case topicQuery:
 		_, ok := t.queries.Get(name)
-		none = !ok
-	case aboutNodeID:
+		isEmpty = !ok
+	case topicNodeID:
 		_, ok := t.ids.Get(name)
-		none = !ok
-	case aboutAddress:
-		none = empty(t.addresses.All(radix.Under(name)))
-	case aboutNodeChecks:
-		none = empty(t.checks.All(radix.Under(name)))
-	case aboutInstances:
-		none = empty(t.instances.All(radix.Under(name)))
-	case aboutServiceChecks:
-		none = empty(serviceChecks(t.instances.All(radix.Under(name))))
+		isEmpty = !ok
+	case topicAddress:
+		isEmpty = empty(t.addresses.All(radix.Under(name)))
+	case topicNodeChecks:
+		isEmpty = empty(t.checks.All(radix.Under(name)))
+	case topicInstances:
+		isEmpty = empty(t.instances.All(radix.Under(name)))
+	case topicServiceChecks:
+		isEmpty = empty(serviceChecks(t.instances.All(radix.Under(name))))
 	}
-	return none
+	return isEmpty
 }
 
 // empty reports whether seq yields nothing.

@@ -8,22 +8,22 @@ import (
 // setQuery creates or updates a query, and reports whether that is allowed.
 func (n *naive) setQuery(index uint64, op Op, q Query) bool {
 	id := strings.ToLower(q.ID)
-	old, known := n.queries[id]
-	if known == (op == OpCreateQuery) {
+	old, exists := n.queries[id]
+	if exists == (op == OpCreateQuery) {
 		return false
 	}
 	for other, o := range n.queries {
 		sameName := strings.EqualFold(o.Name, q.Name) && (q.Name != "" || q.Template.Type != "" && o.Template.Type != "")
-		hides := !known && strings.EqualFold(o.Name, id) // the new one would hide the other's name
-		if other != id && (strings.EqualFold(q.Name, other) || sameName || hides) {
+		shadows := !exists && strings.EqualFold(o.Name, id) // the new one would hide the other's name
+		if other != id && (strings.EqualFold(q.Name, other) || sameName || shadows) {
 			return false
 		}
 	}
 	q.CreateIndex, q.ModifyIndex = index, index
-	if known {
+	if exists {
 		q.ID, q.CreateIndex = old.ID, old.CreateIndex
 	}
-	if !known || !sameQuery(&old, &q) {
+	if !exists || !sameQuery(&old, &q) {
 		n.queries[id] = q
 	}
 	return true
@@ -35,8 +35,8 @@ func (n *naive) endSession(session string) {
 
 // resolve finds a query by going through all of them. It fills in the few
 // services that random templates have.
-func (n *naive) resolve(asked string) string {
-	lower := strings.ToLower(asked)
+func (n *naive) resolve(requested string) string {
+	lower := strings.ToLower(requested)
 	if q, ok := n.queries[lower]; ok {
 		if q.Template.Type != "" {
 			return "none"
@@ -57,9 +57,9 @@ func (n *naive) resolve(asked string) string {
 		return "none"
 	}
 	group := ""
-	if _, after, ok := strings.Cut(asked, "-"); ok && best.Template.Regexp != "" && after != "" {
+	if _, after, ok := strings.Cut(requested, "-"); ok && best.Template.Regexp != "" && after != "" {
 		group = after[:1]
 	}
-	return best.ID + " " + strings.NewReplacer("${name.suffix}", asked[len(best.Name):],
-		"${name.full}", asked, "${match(1)}", group).Replace(best.Service.Service)
+	return best.ID + " " + strings.NewReplacer("${name.suffix}", requested[len(best.Name):],
+		"${name.full}", requested, "${match(1)}", group).Replace(best.Service.Service)
 }

@@ -20,7 +20,7 @@ type naiveNode struct {
 	Node
 	services map[string]Service
 	checks   map[string]Check
-	place    *Coordinate
+	coord    *Coordinate
 }
 
 func (n *naive) apply(index uint64, c Command) bool {
@@ -30,25 +30,25 @@ func (n *naive) apply(index uint64, c Command) bool {
 	case OpDeregister:
 		n.deregister(c.Deregistration)
 	case OpLocate:
-		return n.locate(c.Coordinates)
+		return n.updateCoordinates(c.Coordinates)
 	case OpCreateQuery, OpUpdateQuery:
 		return n.setQuery(index, c.Op, *c.Query)
 	case OpDeleteQuery:
-		_, known := n.queries[strings.ToLower(c.QueryID)]
+		_, exists := n.queries[strings.ToLower(c.QueryID)]
 		delete(n.queries, strings.ToLower(c.QueryID))
-		return known
+		return exists
 	}
 	return true
 }
 
-func (n *naive) locate(list []Coordinate) (known bool) {
+func (n *naive) updateCoordinates(list []Coordinate) (updated bool) {
 	for _, c := range list {
 		if node := n.nodes[strings.ToLower(c.Node)]; node != nil {
-			node.place = &Coordinate{node.Node.Node, c.Coord}
-			known = true
+			node.coord = &Coordinate{node.Node.Node, c.Coord}
+			updated = true
 		}
 	}
-	return known
+	return updated
 }
 
 func (n *naive) deregister(d Deregistration) {
@@ -67,51 +67,51 @@ func (n *naive) deregister(d Deregistration) {
 
 func (n *naive) register(index uint64, r Registration) bool {
 	name := strings.ToLower(r.Node.Node)
-	known := n.nodes[name]
+	existing := n.nodes[name]
 	for _, c := range r.Checks {
-		ours := r.Service != nil && r.Service.ID == c.ServiceID
-		if c.ServiceID != "" && !ours && (known == nil || known.services[c.ServiceID].ID == "") {
+		inRegistration := r.Service != nil && r.Service.ID == c.ServiceID
+		if c.ServiceID != "" && !inRegistration && (existing == nil || existing.services[c.ServiceID].ID == "") {
 			return false
 		}
 	}
-	if known == nil || !r.SkipNodeUpdate {
-		if !n.registerNode(index, r.Node, known) {
+	if existing == nil || !r.SkipNodeUpdate {
+		if !n.registerNode(index, r.Node, existing) {
 			return false
 		}
-		known = n.nodes[name]
+		existing = n.nodes[name]
 	}
 	if r.Service != nil {
 		s := *r.Service
 		s.CreateIndex, s.ModifyIndex = index, index
-		old, there := known.services[s.ID]
-		if there {
+		old, exists := existing.services[s.ID]
+		if exists {
 			s.CreateIndex = old.CreateIndex
 		}
-		if !there || !sameService(&old, &s) {
-			known.services[s.ID] = s
+		if !exists || !sameService(&old, &s) {
+			existing.services[s.ID] = s
 		}
 	}
 	for _, c := range r.Checks {
-		known.check(index, c)
+		existing.registerCheck(index, c)
 	}
-	for _, c := range known.checks { // their services may have changed
-		known.check(index, c)
+	for _, c := range existing.checks { // their services may have changed
+		existing.registerCheck(index, c)
 	}
 	return true
 }
 
 // registerNode applies the rules for names and IDs.
-func (n *naive) registerNode(index uint64, r Node, known *naiveNode) bool {
+func (n *naive) registerNode(index uint64, r Node, existing *naiveNode) bool {
 	var holder *naiveNode
 	for _, other := range n.nodes {
-		if r.ID != "" && other.ID == r.ID && other != known {
+		if r.ID != "" && other.ID == r.ID && other != existing {
 			holder = other
 		}
 	}
-	if known != nil && r.ID == "" {
-		r.ID = known.ID
+	if existing != nil && r.ID == "" {
+		r.ID = existing.ID
 	}
-	if known != nil && known.ID != r.ID && (known.ID != "" || holder != nil) && known.alive() {
+	if existing != nil && existing.ID != r.ID && (existing.ID != "" || holder != nil) && existing.alive() {
 		return false
 	}
 	if holder != nil && holder.alive() && holder.Address != r.Address {
@@ -119,14 +119,14 @@ func (n *naive) registerNode(index uint64, r Node, known *naiveNode) bool {
 	}
 	next := &naiveNode{Node: r, services: map[string]Service{}, checks: map[string]Check{}}
 	next.CreateIndex, next.ModifyIndex = index, index
-	if known != nil {
-		next.Node.Node = known.Node.Node
-		next.CreateIndex, next.services, next.checks, next.place = known.CreateIndex, known.services, known.checks, known.place
+	if existing != nil {
+		next.Node.Node = existing.Node.Node
+		next.CreateIndex, next.services, next.checks, next.coord = existing.CreateIndex, existing.services, existing.checks, existing.coord
 	}
 	if holder != nil {
 		next.CreateIndex = holder.CreateIndex
 		delete(n.nodes, strings.ToLower(holder.Node.Node))
-	} else if known != nil && sameNode(&known.Node, &next.Node) {
+	} else if existing != nil && sameNode(&existing.Node, &next.Node) {
 		return true
 	}
 	n.nodes[strings.ToLower(r.Node)] = next
@@ -138,86 +138,86 @@ func (n *naiveNode) alive() bool {
 	return ok && c.Status != Critical
 }
 
-func (n *naiveNode) check(index uint64, c Check) {
+func (n *naiveNode) registerCheck(index uint64, c Check) {
 	c.Node = n.Node.Node
 	c.ServiceName, c.ServiceTags = n.services[c.ServiceID].Service, n.services[c.ServiceID].Tags
-	old, there := n.checks[c.CheckID]
+	old, exists := n.checks[c.CheckID]
 	c.CreateIndex, c.ModifyIndex = index, index
-	if there {
+	if exists {
 		c.CreateIndex = old.CreateIndex
 	}
-	if !there || !sameCheck(&old, &c) {
+	if !exists || !sameCheck(&old, &c) {
 		n.checks[c.CheckID] = c
 	}
 }
 
-// answer renders the answer to a question in the form that ask gives to the
+// result renders the answer to a question in the form that ask gives to the
 // real one.
-func (n *naive) answer(q question) string {
-	if q.about == aboutServices {
-		return show(n.services())
+func (n *naive) result(q trackedRead) string {
+	if q.topic == topicServices {
+		return format(n.services())
 	}
-	if q.about == aboutQueries {
-		return strings.Join(showEach(sortedValues(n.queries)), "\n")
+	if q.topic == topicQueries {
+		return strings.Join(formatEach(sortedValues(n.queries)), "\n")
 	}
-	if q.about == aboutQuery {
-		if one, ok := n.queries[strings.ToLower(q.name)]; ok {
-			return show(one)
+	if q.topic == topicQuery {
+		if query, ok := n.queries[strings.ToLower(q.name)]; ok {
+			return format(query)
 		}
 		return ""
 	}
-	if q.about == aboutNodeChecks && n.nodes[strings.ToLower(q.name)] == nil {
-		return show([]Check(nil))
+	if q.topic == topicNodeChecks && n.nodes[strings.ToLower(q.name)] == nil {
+		return format([]Check(nil))
 	}
 	var lines []string
 	for _, node := range sortedValues(n.nodes) {
-		lines = append(lines, node.answer(q)...)
+		lines = append(lines, node.result(q)...)
 	}
 	return strings.Join(lines, "\n")
 }
 
-// answer renders what n contributes to the answer.
-func (n *naiveNode) answer(q question) []string {
-	named := strings.EqualFold(q.name, n.Node.Node)
+// result renders what n contributes to the answer.
+func (n *naiveNode) result(q trackedRead) []string {
+	nameMatches := strings.EqualFold(q.name, n.Node.Node)
 	checks := sortedValues(n.checks)
-	switch q.about {
-	case aboutNodes:
-		return []string{show(n.Node)}
-	case aboutNode:
-		return when(named, show(n.Node))
-	case aboutNodeID:
-		return when(q.name != "" && strings.EqualFold(q.name, n.ID), show(n.Node))
-	case aboutAddress:
-		return when(canonical(q.name) != "" && canonical(q.name) == canonical(n.Address), show(n.Node))
-	case aboutCoordinates:
-		return when(n.place != nil, show(n.place))
-	case aboutCoordinate:
-		return when(named && n.place != nil, show(n.place))
-	case aboutNodeServices:
-		return when(named, show(n.Node), show(sortedValues(n.services)))
-	case aboutNodeChecks:
-		return when(named, show(checks))
-	case aboutStatus:
-		return showEach(keep(checks, func(c Check) bool { return q.name == AnyState || q.name == c.Status }))
+	switch q.topic {
+	case topicNodes:
+		return []string{format(n.Node)}
+	case topicNode:
+		return linesIf(nameMatches, format(n.Node))
+	case topicNodeID:
+		return linesIf(q.name != "" && strings.EqualFold(q.name, n.ID), format(n.Node))
+	case topicAddress:
+		return linesIf(canonicalIP(q.name) != "" && canonicalIP(q.name) == canonicalIP(n.Address), format(n.Node))
+	case topicCoordinates:
+		return linesIf(n.coord != nil, format(n.coord))
+	case topicCoordinate:
+		return linesIf(nameMatches && n.coord != nil, format(n.coord))
+	case topicNodeServices:
+		return linesIf(nameMatches, format(n.Node), format(sortedValues(n.services)))
+	case topicNodeChecks:
+		return linesIf(nameMatches, format(checks))
+	case topicStatus:
+		return formatEach(filter(checks, func(c Check) bool { return q.name == AnyState || q.name == c.Status }))
 	}
 	var lines []string
 	for _, s := range sortedValues(n.services) {
-		own := keep(checks, func(c Check) bool { return c.ServiceID == s.ID })
+		own := filter(checks, func(c Check) bool { return c.ServiceID == s.ID })
 		switch {
 		case !strings.EqualFold(s.Service, q.name):
-		case q.about == aboutServiceChecks:
-			lines = append(lines, showEach(own)...)
-		case q.about == aboutInstances:
-			all := append(keep(checks, func(c Check) bool { return c.ServiceID == "" }), own...)
-			lines = append(lines, show(n.Node), show(s), show(all))
+		case q.topic == topicServiceChecks:
+			lines = append(lines, formatEach(own)...)
+		case q.topic == topicInstances:
+			all := append(filter(checks, func(c Check) bool { return c.ServiceID == "" }), own...)
+			lines = append(lines, format(n.Node), format(s), format(all))
 		}
 	}
 	return lines
 }
 
-// when returns lines if the condition holds.
-func when(holds bool, lines ...string) []string {
-	if holds {
+// linesIf returns lines if the condition holds.
+func linesIf(cond bool, lines ...string) []string {
+	if cond {
 		return lines
 	}
 	return nil
@@ -243,20 +243,20 @@ func sortedValues[V any](m map[string]V) []V {
 	return all
 }
 
-func keep[V any](all []V, want func(V) bool) []V {
+func filter[V any](all []V, keep func(V) bool) []V {
 	var kept []V
 	for _, v := range all {
-		if want(v) {
+		if keep(v) {
 			kept = append(kept, v)
 		}
 	}
 	return kept
 }
 
-// show renders a value so that equal values, and only those, look the same;
+// format renders a value so that equal values, and only those, look the same;
 // with quotes, for an empty tag is not no tag.
 // fmt prints maps in the order of their keys.
-func show(v any) string { return fmt.Sprintf("%q", v) }
+func format(v any) string { return fmt.Sprintf("%q", v) }
 
 // deref copies the values that a State shares, so that show sees no pointers.
 func deref[V any](all []*V) []V {
@@ -267,11 +267,11 @@ func deref[V any](all []*V) []V {
 	return values
 }
 
-// showEach renders a list, a line each.
-func showEach[V any](all []V) []string {
+// formatEach renders a list, a line each.
+func formatEach[V any](all []V) []string {
 	var lines []string
 	for _, v := range all {
-		lines = append(lines, show(v))
+		lines = append(lines, format(v))
 	}
 	return lines
 }

@@ -16,107 +16,107 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// question is a read with its last answer and the waiter for the next one.
-type question struct {
-	about  topic
+// trackedRead is a read with its last answer and the waiter for the next one.
+type trackedRead struct {
+	topic  topic
 	name   string
-	answer string
+	result string
 	index  uint64
 	w      *radix.Waiter
 }
 
-// ask puts q to the real catalog and renders the answer.
-func (q question) ask(s *State, w *radix.Waiter) (answer string, index uint64) {
+// run puts q to the real catalog and renders the answer.
+func (q trackedRead) run(s *State, w *radix.Waiter) (result string, index uint64) {
 	optional := func(n *Node, index uint64) (string, uint64) {
 		if n == nil {
 			return "", index
 		}
-		return show(*n), index
+		return format(*n), index
 	}
-	switch q.about {
-	case aboutNodes:
+	switch q.topic {
+	case topicNodes:
 		nodes, index := s.Nodes(w)
-		return strings.Join(showEach(deref(nodes)), "\n"), index
-	case aboutNode:
+		return strings.Join(formatEach(deref(nodes)), "\n"), index
+	case topicNode:
 		return optional(s.Node(q.name, w))
-	case aboutNodeID:
+	case topicNodeID:
 		return optional(s.NodeByID(q.name, w))
-	case aboutAddress:
+	case topicAddress:
 		nodes, index := s.NodesByAddress(parseAddr(q.name), w)
-		return strings.Join(showEach(deref(nodes)), "\n"), index
-	case aboutNodeServices:
+		return strings.Join(formatEach(deref(nodes)), "\n"), index
+	case topicNodeServices:
 		n, services, index := s.NodeServices(q.name, w)
 		if n == nil {
 			return "", index
 		}
-		return show(*n) + "\n" + show(deref(services)), index
-	case aboutServices:
+		return format(*n) + "\n" + format(deref(services)), index
+	case topicServices:
 		services, index := s.Services(w)
-		return show(services), index
-	case aboutInstances:
+		return format(services), index
+	case topicInstances:
 		instances, index := s.Instances(q.name, w)
 		var lines []string
 		for _, i := range instances {
-			lines = append(lines, show(*i.Node), show(*i.Service), show(deref(i.Checks)))
+			lines = append(lines, format(*i.Node), format(*i.Service), format(deref(i.Checks)))
 		}
 		return strings.Join(lines, "\n"), index
-	case aboutNodeChecks:
+	case topicNodeChecks:
 		checks, index := s.NodeChecks(q.name, w)
-		return show(deref(checks)), index
-	case aboutServiceChecks:
+		return format(deref(checks)), index
+	case topicServiceChecks:
 		checks, index := s.ServiceChecks(q.name, w)
-		return strings.Join(showEach(deref(checks)), "\n"), index
-	case aboutCoordinates:
+		return strings.Join(formatEach(deref(checks)), "\n"), index
+	case topicCoordinates:
 		all, index := s.Coordinates(w)
-		return strings.Join(showEach(all), "\n"), index
-	case aboutCoordinate:
+		return strings.Join(formatEach(all), "\n"), index
+	case topicCoordinate:
 		c, index := s.Coordinate(q.name, w)
 		if c == nil {
 			return "", index
 		}
-		return show(c), index
-	case aboutQueries:
+		return format(c), index
+	case topicQueries:
 		all, index := s.Queries(w)
-		return strings.Join(showEach(deref(all)), "\n"), index
-	case aboutQuery:
-		one, index := s.Query(q.name, w)
-		if one == nil {
+		return strings.Join(formatEach(deref(all)), "\n"), index
+	case topicQuery:
+		query, index := s.Query(q.name, w)
+		if query == nil {
 			return "", index
 		}
-		return show(*one), index
-	case aboutStatus:
+		return format(*query), index
+	case topicStatus:
 		checks, index := s.ChecksInState(q.name, w)
-		return strings.Join(showEach(deref(checks)), "\n"), index
+		return strings.Join(formatEach(deref(checks)), "\n"), index
 	}
 	panic("unknown question")
 }
 
-// moved reports whether the catalog claims that the answer has changed.
-func (q *question) moved(s *State) bool {
-	name := fold(q.name)
-	if q.about == aboutAddress {
-		name = canonical(name)
+// reportsChange reports whether the catalog claims that the answer has changed.
+func (q *trackedRead) reportsChange(s *State) bool {
+	name := foldName(q.name)
+	if q.topic == topicAddress {
+		name = canonicalIP(name)
 	}
-	return q.w.Fired() || s.marks.index(q.about, name, nil) != q.index
+	return q.w.Fired() || s.marks.index(q.topic, name, nil) != q.index
 }
 
 // check asks anew and compares: the answer with the naive one; the index with
 // the one before; and the waiter with whether the answer has changed.
-func (q *question) check(t *testing.T, s *State, n *naive, now uint64, reaped bool) {
+func (q *trackedRead) check(t *testing.T, s *State, n *naive, logIndex uint64, reaped bool) {
 	t.Helper()
-	answer, index := q.ask(s, nil)
-	if want := n.answer(*q); answer != want {
-		t.Fatalf("%c%q: -want +got:\n%s", q.about, q.name, cmp.Diff(want, answer))
+	result, index := q.run(s, nil)
+	if want := n.result(*q); result != want {
+		t.Fatalf("%c%q: -want +got:\n%s", q.topic, q.name, cmp.Diff(want, result))
 	}
-	changed := answer != q.answer
-	if changed && index != now || !changed && !reaped && index != q.index || index < q.index {
-		t.Fatalf("%c%q: index %d after %d, answer changed: %v\n%s", q.about, q.name, index, q.index, changed, answer)
+	changed := result != q.result
+	if changed && index != logIndex || !changed && !reaped && index != q.index || index < q.index {
+		t.Fatalf("%c%q: index %d after %d, answer changed: %v\n%s", q.topic, q.name, index, q.index, changed, result)
 	}
 	if q.w.Fired() != changed {
 		t.Fatalf("%c%q: fired %v, answer changed: %v\nbefore: %s\nafter: %s",
-			q.about, q.name, q.w.Fired(), changed, q.answer, answer)
+			q.topic, q.name, q.w.Fired(), changed, q.result, result)
 	}
-	q.answer, q.index = answer, index
+	q.result, q.index = result, index
 }
 
 // What the random commands are about. Few names, in different spellings, so
@@ -137,25 +137,25 @@ var (
 
 func pick[V any](rng *rand.Rand, from []V) V { return from[rng.IntN(len(from))] }
 
-func questions() []*question {
-	qs := []*question{{about: aboutNodes}, {about: aboutServices}, {about: aboutCoordinates}}
-	add := func(about topic, names ...string) {
+func newTrackedReads() []*trackedRead {
+	reads := []*trackedRead{{topic: topicNodes}, {topic: topicServices}, {topic: topicCoordinates}}
+	add := func(kind topic, names ...string) {
 		for _, name := range names {
-			qs = append(qs, &question{about: about, name: name})
+			reads = append(reads, &trackedRead{topic: kind, name: name})
 		}
 	}
-	add(aboutNode, nodeNames...)
-	add(aboutNodeServices, "N1", "n2", "never")
-	add(aboutCoordinate, "N1", "n2", "n3", "never")
-	add(aboutNodeChecks, "n1", "N3", "never")
-	add(aboutNodeID, "id-1", "ID-2", "never")
-	add(aboutAddress, "10.0.0.1", "fe80::1", "10.9.9.9")
-	add(aboutInstances, "web", "DB", "never", "web\x00n1")
-	add(aboutServiceChecks, "Web", "db", "never")
-	add(aboutQueries, "")
-	add(aboutQuery, "q1", "Q2", "never")
-	add(aboutStatus, Passing, Warning, Critical, AnyState, "never")
-	return qs
+	add(topicNode, nodeNames...)
+	add(topicNodeServices, "N1", "n2", "never")
+	add(topicCoordinate, "N1", "n2", "n3", "never")
+	add(topicNodeChecks, "n1", "N3", "never")
+	add(topicNodeID, "id-1", "ID-2", "never")
+	add(topicAddress, "10.0.0.1", "fe80::1", "10.9.9.9")
+	add(topicInstances, "web", "DB", "never", "web\x00n1")
+	add(topicServiceChecks, "Web", "db", "never")
+	add(topicQueries, "")
+	add(topicQuery, "q1", "Q2", "never")
+	add(topicStatus, Passing, Warning, Critical, AnyState, "never")
+	return reads
 }
 
 func randomCommand(rng *rand.Rand, index uint64) Command {
@@ -165,9 +165,9 @@ func randomCommand(rng *rand.Rand, index uint64) Command {
 	case n < 70:
 		c := Command{Op: OpLocate}
 		for range rng.IntN(3) {
-			place := coordinate.Origin()
-			place.Height = float64(rng.IntN(3))
-			c.Coordinates = append(c.Coordinates, Coordinate{pick(rng, nodeNames), place})
+			coord := coordinate.Origin()
+			coord.Height = float64(rng.IntN(3))
+			c.Coordinates = append(c.Coordinates, Coordinate{pick(rng, nodeNames), coord})
 		}
 		return c
 	case n < 78:
@@ -232,8 +232,8 @@ func compareHosts(t *testing.T, s *State) {
 		addr := netip.MustParseAddr(address)
 		var want []string
 		for _, i := range instances {
-			own, err := netip.ParseAddr(i.Service.Address)
-			if err == nil && own.Unmap() == addr.Unmap() && !slices.Contains(want, i.Service.Service) {
+			serviceAddr, err := netip.ParseAddr(i.Service.Address)
+			if err == nil && serviceAddr.Unmap() == addr.Unmap() && !slices.Contains(want, i.Service.Service) {
 				want = append(want, i.Service.Service)
 			}
 		}
@@ -244,13 +244,13 @@ func compareHosts(t *testing.T, s *State) {
 	}
 }
 
-func TestStateAgreesWithANaiveCatalog(t *testing.T) {
+func TestStateMatchesReferenceImplementation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	s, n := New(), &naive{nodes: map[string]*naiveNode{}, queries: map[string]Query{}}
-	qs := questions()
-	for _, q := range qs {
+	reads := newTrackedReads()
+	for _, q := range reads {
 		q.w = radix.NewWaiter(nil)
-		q.answer, q.index = q.ask(s, q.w)
+		q.result, q.index = q.run(s, q.w)
 	}
 	outcomes := map[bool]int{}
 	commands := testdepth.Pick(300, 2400, 12_000)
@@ -272,15 +272,15 @@ func TestStateAgreesWithANaiveCatalog(t *testing.T) {
 		txn.Notify()
 		compareResolved(t, s, n)
 		compareHosts(t, s)
-		for _, q := range qs {
-			if !q.moved(s) && rng.IntN(4) > 0 {
+		for _, q := range reads {
+			if !q.reportsChange(s) && rng.IntN(4) > 0 {
 				continue // a change that it missed is still there when it is checked
 			}
 			q.check(t, s, n, index, c.Op == OpReap)
 			if q.w.Fired() || rng.IntN(100) == 0 {
 				q.w.Stop()
 				q.w = radix.NewWaiter(nil)
-				q.ask(s, q.w)
+				q.run(s, q.w)
 			}
 		}
 	}
@@ -292,26 +292,26 @@ func TestStateAgreesWithANaiveCatalog(t *testing.T) {
 // compareResolved checks what names and IDs stand for.
 func compareResolved(t *testing.T, s *State, n *naive) {
 	t.Helper()
-	for _, asked := range []string{"q1", "Q3", "geo", "GEO-db", "geo-db-x", "g", "other", ""} {
+	for _, requested := range []string{"q1", "Q3", "geo", "GEO-db", "geo-db-x", "g", "other", ""} {
 		got := "none"
-		if q, _, err := s.Resolve(asked, nil); err == nil {
+		if q, _, err := s.Resolve(requested, nil); err == nil {
 			got = q.ID + " " + q.Service.Service
 		}
-		if want := n.resolve(asked); got != want {
-			t.Fatalf("resolve %q: got %s, want %s", asked, got, want)
+		if want := n.resolve(requested); got != want {
+			t.Fatalf("resolve %q: got %s, want %s", requested, got, want)
 		}
 	}
 }
 
 func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
-	one, batched := New(), New()
+	unbatched, batched := New(), New()
 	txn := batched.Txn()
 	for index := uint64(1); index <= 3000; index++ {
 		c := randomCommand(rng, index)
-		single := one.Txn()
+		single := unbatched.Txn()
 		single.Apply(index, c)
-		one = single.Commit()
+		unbatched = single.Commit()
 		decoded, err := DecodeCommand(AppendCommand(nil, c))
 		if err != nil {
 			t.Fatal(err)
@@ -321,21 +321,21 @@ func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 			continue
 		}
 		batched = reload(t, txn.Commit()) // batches of entries, and a restart from a snapshot
-		if one.Hash() != batched.Hash() {
+		if unbatched.Hash() != batched.Hash() {
 			t.Fatalf("hashes differ at index %d", index)
 		}
 		batched.check(t)
-		for _, q := range questions() {
-			a, i := q.ask(one, nil)
-			b, j := q.ask(batched, nil)
+		for _, q := range newTrackedReads() {
+			a, i := q.run(unbatched, nil)
+			b, j := q.run(batched, nil)
 			if a != b || i != j {
-				t.Fatalf("%c%q: %d %s\nafter the restart: %d %s", q.about, q.name, i, a, j, b)
+				t.Fatalf("%c%q: %d %s\nafter the restart: %d %s", q.topic, q.name, i, a, j, b)
 			}
 		}
 		txn = batched.Txn()
 	}
 	txn.Apply(3001, Command{Op: OpRegister, Registration: Registration{Node: Node{Node: "more", Address: "a"}}})
-	if batched = txn.Commit(); one.Hash() == batched.Hash() {
+	if batched = txn.Commit(); unbatched.Hash() == batched.Hash() {
 		t.Error("different states have the same hash")
 	}
 }
@@ -363,12 +363,12 @@ func (s *State) check(t *testing.T) {
 	t.Helper()
 	txn := s.Txn()
 	for key := range s.marks.live.All("", nil) {
-		if txn.unanswered(topic(key[0]), key[1:]) {
+		if txn.resultIsEmpty(topic(key[0]), key[1:]) {
 			t.Fatalf("mark %q is live, but the answer is empty", key)
 		}
 	}
 	for key, mark := range s.marks.tombs.All("", nil) {
-		if _, live := s.marks.live.Get(key, nil); live || mark <= s.marks.floor || !txn.unanswered(topic(key[0]), key[1:]) {
+		if _, live := s.marks.live.Get(key, nil); live || mark <= s.marks.floor || !txn.resultIsEmpty(topic(key[0]), key[1:]) {
 			t.Fatalf("mark %q at %d is a tomb, live %v, floor %d", key, mark, live, s.marks.floor)
 		}
 	}

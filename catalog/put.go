@@ -13,15 +13,15 @@ import (
 
 // putNode stores n and replaces the node with the same name.
 func (t *Txn) putNode(n *Node) {
-	node := fold(n.Node)
+	node := foldName(n.Node)
 	if old, ok := t.nodes.Get(node); ok {
 		t.unindexNode(node, old)
 	}
 	t.nodes.Insert(node, n)
 	if n.ID != "" {
-		t.ids.Insert(fold(n.ID), node)
+		t.ids.Insert(foldName(n.ID), node)
 	}
-	if a := canonical(n.Address); a != "" {
+	if a := canonicalIP(n.Address); a != "" {
 		t.addresses.Insert(radix.Key(a, node), node)
 	}
 	for _, a := range n.reverseKeys() {
@@ -52,9 +52,9 @@ func (t *Txn) removeNode(node string) {
 // unindexNode removes n, which is no longer stored, from the views.
 func (t *Txn) unindexNode(node string, n *Node) {
 	if n.ID != "" {
-		t.ids.Delete(fold(n.ID))
+		t.ids.Delete(foldName(n.ID))
 	}
-	if a := canonical(n.Address); a != "" {
+	if a := canonicalIP(n.Address); a != "" {
 		t.addresses.Delete(radix.Key(a, node))
 	}
 	for _, a := range n.reverseKeys() {
@@ -64,21 +64,21 @@ func (t *Txn) unindexNode(node string, n *Node) {
 }
 
 func (t *Txn) markNode(node string, n *Node) {
-	t.marks.mark(aboutNodes, "")
-	t.marks.mark(aboutNode, node)
-	t.marks.mark(aboutNodeServices, node)
+	t.marks.mark(topicNodes, "")
+	t.marks.mark(topicNode, node)
+	t.marks.mark(topicNodeServices, node)
 	if n.ID != "" {
-		t.marks.mark(aboutNodeID, fold(n.ID))
+		t.marks.mark(topicNodeID, foldName(n.ID))
 	}
-	if a := canonical(n.Address); a != "" {
-		t.marks.mark(aboutAddress, a)
+	if a := canonicalIP(n.Address); a != "" {
+		t.marks.mark(topicAddress, a)
 	}
 }
 
 // putService stores s and replaces the service with the same ID.
 func (t *Txn) putService(node string, s *Service) {
 	old, existed := t.services.Insert(radix.Key(node, s.ID), s)
-	t.count(s, +1)
+	t.recordTagCounts(s, +1)
 	if existed {
 		t.dropInstance(node, old)
 		replacesService.Hit()
@@ -86,7 +86,7 @@ func (t *Txn) putService(node string, s *Service) {
 	for _, a := range s.reverseKeys() {
 		t.hosts.Insert(radix.Key(a, node, s.ID), s.Service)
 	}
-	t.marks.mark(aboutNodeServices, node)
+	t.marks.mark(topicNodeServices, node)
 	t.stale = append(t.stale, instanceRef{node, s.ID})
 }
 
@@ -101,22 +101,22 @@ func (t *Txn) removeService(node, id string) {
 		t.removeCheck(node, c.CheckID)
 	}
 	t.dropInstance(node, s)
-	t.marks.mark(aboutNodeServices, node)
+	t.marks.mark(topicNodeServices, node)
 }
 
 // dropInstance removes s, which is no longer stored, from the views.
 func (t *Txn) dropInstance(node string, s *Service) {
-	t.count(s, -1)
-	t.instances.Delete(radix.Key(fold(s.Service), node, s.ID))
+	t.recordTagCounts(s, -1)
+	t.instances.Delete(radix.Key(foldName(s.Service), node, s.ID))
 	for _, a := range s.reverseKeys() {
 		t.hosts.Delete(radix.Key(a, node, s.ID))
 	}
-	t.marks.mark(aboutInstances, fold(s.Service))
+	t.marks.mark(topicInstances, foldName(s.Service))
 }
 
-// count notes that the number of instances with the name of s, and with each of
+// recordTagCounts notes that the number of instances with the name of s, and with each of
 // its tags, changes by delta.
-func (t *Txn) count(s *Service, delta int) {
+func (t *Txn) recordTagCounts(s *Service, delta int) {
 	t.counts = append(t.counts, tagCount{radix.Key(s.Service, ""), delta})
 	for _, tag := range s.Tags {
 		t.counts = append(t.counts, tagCount{tagKey(s.Service, tag), delta})
@@ -129,10 +129,10 @@ type tagCount struct {
 	delta int
 }
 
-// settleTags applies the counts that the command has noted. Only at the end is
+// flushTagCounts applies the counts that the command has noted. Only at the end is
 // it known whether a name or tag has appeared or disappeared, because one
 // instance may replace another.
-func (t *Txn) settleTags() {
+func (t *Txn) flushTagCounts() {
 	slices.SortFunc(t.counts, func(a, b tagCount) int { return strings.Compare(a.row, b.row) })
 	for i := 0; i < len(t.counts); {
 		row, delta := t.counts[i].row, 0
@@ -147,7 +147,7 @@ func (t *Txn) settleTags() {
 			t.tags.Delete(row)
 		}
 		if (before > 0) != (after > 0) {
-			t.marks.mark(aboutServices, "")
+			t.marks.mark(topicServices, "")
 		}
 	}
 	t.counts = t.counts[:0]
@@ -156,15 +156,15 @@ func (t *Txn) settleTags() {
 // In the view of tags, a service has one row for its name, which also counts
 // instances without tags, and one row for each tag. The byte 1 before the tag
 // distinguishes the empty tag from no tag.
-const tagMark = "\x01"
+const tagPrefix = "\x01"
 
-func tagKey(service, tag string) string { return radix.Key(service, tagMark+tag) }
+func tagKey(service, tag string) string { return radix.Key(service, tagPrefix+tag) }
 
 // splitTagKey splits the key of a row of tags. ok is false for the row that
 // counts the service itself.
 func splitTagKey(row string) (service, tag string, ok bool) {
 	service, rest, _ := strings.Cut(row, radix.Separator)
-	tag, ok = strings.CutPrefix(rest, tagMark)
+	tag, ok = strings.CutPrefix(rest, tagPrefix)
 	return service, tag, ok
 }
 
@@ -196,11 +196,11 @@ func (t *Txn) unindexCheck(node string, c *Check) {
 }
 
 func (t *Txn) markCheck(node string, c *Check) {
-	t.marks.mark(aboutNodeChecks, node)
-	t.marks.mark(aboutStatus, c.Status)
-	t.marks.mark(aboutStatus, AnyState)
+	t.marks.mark(topicNodeChecks, node)
+	t.marks.mark(topicStatus, c.Status)
+	t.marks.mark(topicStatus, AnyState)
 	if c.ServiceID != "" {
-		t.marks.mark(aboutServiceChecks, fold(c.ServiceName))
+		t.marks.mark(topicServiceChecks, foldName(c.ServiceName))
 	}
 	t.stale = append(t.stale, instanceRef{node, c.ServiceID})
 }
@@ -218,11 +218,11 @@ func (t *Txn) rebuildInstances(ref instanceRef) {
 	if !ok {
 		return // the node was removed together with its rows
 	}
-	nodes := t.checksOf(ref.node, "")
+	nodeChecks := t.checksOf(ref.node, "")
 	build := func(s *Service) {
-		i := &Instance{Node: n, Service: s, Checks: slices.Concat(nodes, t.checksOf(ref.node, s.ID))}
-		t.instances.Insert(radix.Key(fold(s.Service), ref.node, s.ID), i)
-		t.marks.mark(aboutInstances, fold(s.Service))
+		i := &Instance{Node: n, Service: s, Checks: slices.Concat(nodeChecks, t.checksOf(ref.node, s.ID))}
+		t.instances.Insert(radix.Key(foldName(s.Service), ref.node, s.ID), i)
+		t.marks.mark(topicInstances, foldName(s.Service))
 	}
 	if ref.service != "" {
 		if s, ok := t.services.Get(radix.Key(ref.node, ref.service)); ok {
@@ -281,7 +281,7 @@ func canonicalIPs(addresses ...string) (ips []string) {
 		if a == "" || slices.Contains(ips, a) {
 			continue
 		}
-		if a = canonical(a); a != "" && !slices.Contains(ips, a) {
+		if a = canonicalIP(a); a != "" && !slices.Contains(ips, a) {
 			ips = append(ips, a)
 		}
 	}

@@ -121,14 +121,14 @@ func (q *queryTxn) commit() queryTables {
 
 // Queries returns all prepared queries, sorted by ID.
 func (s *State) Queries(w *radix.Waiter) ([]*Query, uint64) {
-	index := s.marks.index(aboutQueries, "", w)
+	index := s.marks.index(topicQueries, "", w)
 	return values(s.queries, ""), index
 }
 
 // Query returns the prepared query with this ID, or nil. Case is ignored.
 func (s *State) Query(id string, w *radix.Waiter) (*Query, uint64) {
-	index := s.marks.index(aboutQuery, fold(id), w)
-	q, _ := s.queries.Get(fold(id), nil)
+	index := s.marks.index(topicQuery, foldName(id), w)
+	q, _ := s.queries.Get(foldName(id), nil)
 	return q, index
 }
 
@@ -141,26 +141,26 @@ func (s *State) HasBoundQueries() bool { return s.bound.Len() > 0 }
 // The error is ErrNoQuery, ErrTemplateByID or an error in the filled-in
 // template. Queries rarely change, so a waiter waits for changes of any query.
 func (s *State) Resolve(nameOrID string, w *radix.Waiter) (*Query, uint64, error) {
-	index := s.marks.index(aboutQueries, "", w)
+	index := s.marks.index(topicQueries, "", w)
 	if len(nameOrID) > MaxName {
 		return nil, index, ErrNoQuery // so that no filled-in template becomes too long
 	}
-	if q, ok := s.queries.Get(fold(nameOrID), nil); ok {
+	if q, ok := s.queries.Get(foldName(nameOrID), nil); ok {
 		if q.Template.Type != "" {
 			return nil, index, fmt.Errorf("resolve query %q: %w", nameOrID, ErrTemplateByID)
 		}
 		return q, index, nil
 	}
-	if id, ok := s.names.Get(fold(nameOrID), nil); ok {
+	if id, ok := s.names.Get(foldName(nameOrID), nil); ok {
 		if q, _ := s.queries.Get(id, nil); q.Template.Type == "" {
 			return q, index, nil
 		}
 	}
-	_, t, ok := s.templates.LongestPrefix(fold(nameOrID))
+	_, t, ok := s.templates.LongestPrefix(foldName(nameOrID))
 	if !ok {
 		return nil, index, ErrNoQuery
 	}
-	q, err := t.fill(nameOrID)
+	q, err := t.instantiate(nameOrID)
 	return q, index, err
 }
 
@@ -169,10 +169,10 @@ func (t *Txn) createQuery(q *Query) error {
 	if err := t.checkQuery(q); err != nil {
 		return err
 	}
-	if _, known := t.queries.Get(fold(q.ID)); known {
+	if _, exists := t.queries.Get(foldName(q.ID)); exists {
 		return fmt.Errorf("register query %q: %w: there is one with this ID", q.ID, ErrConflict)
 	}
-	if holder, taken := t.names.Get(fold(q.ID)); taken {
+	if holder, taken := t.names.Get(foldName(q.ID)); taken {
 		return fmt.Errorf("register query %q: %w: the ID is the name of the query with ID %s", q.ID, ErrConflict, holder)
 	}
 	next := *q
@@ -182,8 +182,8 @@ func (t *Txn) createQuery(q *Query) error {
 }
 
 func (t *Txn) updateQuery(q *Query) error {
-	old, known := t.queries.Get(fold(q.ID))
-	if !known {
+	old, exists := t.queries.Get(foldName(q.ID))
+	if !exists {
 		return ErrNoQuery
 	}
 	if err := t.checkQuery(q); err != nil {
@@ -200,8 +200,8 @@ func (t *Txn) updateQuery(q *Query) error {
 }
 
 func (t *Txn) deleteQuery(id string) error {
-	q, known := t.queries.Get(fold(id))
-	if !known {
+	q, exists := t.queries.Get(foldName(id))
+	if !exists {
 		return ErrNoQuery
 	}
 	t.removeQuery(q)
@@ -216,7 +216,7 @@ func (t *Txn) EndSession(index uint64, session string) {
 		q, _ := t.queries.Get(id)
 		t.removeQuery(q)
 	}
-	t.settle()
+	t.finishCommand()
 }
 
 // checkQuery returns an error if a query may not be stored. It does not compile
@@ -229,14 +229,14 @@ func (t *Txn) checkQuery(q *Query) error {
 	if err := q.Validate(); err != nil {
 		return err
 	}
-	if _, taken := t.queries.Get(fold(q.Name)); taken && fold(q.Name) != fold(q.ID) {
+	if _, taken := t.queries.Get(foldName(q.Name)); taken && foldName(q.Name) != foldName(q.ID) {
 		return fmt.Errorf("register query %q: %w: the name is the ID of another query", q.Name, ErrConflict)
 	}
-	holder, taken := t.names.Get(fold(q.Name))
+	holder, taken := t.names.Get(foldName(q.Name))
 	if p, ok := t.templates.Get(""); ok && q.Name == "" && q.Template.Type != "" {
-		holder, taken = fold(p.query.ID), true
+		holder, taken = foldName(p.query.ID), true
 	}
-	if taken && holder != fold(q.ID) {
+	if taken && holder != foldName(q.ID) {
 		return fmt.Errorf("register query %q: %w: the name is taken by the query with ID %s", q.Name, ErrConflict, holder)
 	}
 	return nil
@@ -244,13 +244,13 @@ func (t *Txn) checkQuery(q *Query) error {
 
 // putQuery stores q. Its ID and its name must be free.
 func (t *Txn) putQuery(q *Query) {
-	id := fold(q.ID)
+	id := foldName(q.ID)
 	t.queries.Insert(id, q)
 	if q.Name != "" {
-		t.names.Insert(fold(q.Name), id)
+		t.names.Insert(foldName(q.Name), id)
 	}
 	if q.Template.Type != "" {
-		t.templates.Insert(fold(q.Name), newTemplate(q))
+		t.templates.Insert(foldName(q.Name), newTemplate(q))
 	}
 	if q.Session != "" {
 		t.bound.Insert(radix.Key(q.Session, id), id)
@@ -259,13 +259,13 @@ func (t *Txn) putQuery(q *Query) {
 }
 
 func (t *Txn) removeQuery(q *Query) {
-	id := fold(q.ID)
+	id := foldName(q.ID)
 	t.queries.Delete(id)
 	if q.Name != "" {
-		t.names.Delete(fold(q.Name))
+		t.names.Delete(foldName(q.Name))
 	}
 	if q.Template.Type != "" {
-		t.templates.Delete(fold(q.Name))
+		t.templates.Delete(foldName(q.Name))
 	}
 	if q.Session != "" {
 		t.bound.Delete(radix.Key(q.Session, id))
@@ -274,8 +274,8 @@ func (t *Txn) removeQuery(q *Query) {
 }
 
 func (t *Txn) markQuery(id string) {
-	t.marks.mark(aboutQueries, "")
-	t.marks.mark(aboutQuery, id)
+	t.marks.mark(topicQueries, "")
+	t.marks.mark(topicQuery, id)
 }
 
 func sameQuery(a, b *Query) bool { return bytes.Equal(appendQuery(nil, a), appendQuery(nil, b)) }
@@ -284,19 +284,19 @@ func sameQuery(a, b *Query) bool { return bytes.Equal(appendQuery(nil, a), appen
 // state.
 func (q *Query) Validate() error {
 	err := cmp.Or(
-		name("ID", q.ID),
-		optionalName("name", q.Name),
-		optionalName("session", q.Session),
-		optionalName("token", q.Token),
-		text("Template.Regexp", q.Template.Regexp, MaxRegexp),
+		validateName("ID", q.ID),
+		validateOptionalName("name", q.Name),
+		validateOptionalName("session", q.Session),
+		validateOptionalName("token", q.Token),
+		validateLength("Template.Regexp", q.Template.Regexp, MaxRegexp),
 		q.Service.validate(),
 	)
-	_, bad := q.Service.rewrite(func(s string) (string, error) { return s, optionalName("field of Service", s) })
-	err = cmp.Or(err, bad)
+	_, fieldErr := q.Service.rewrite(func(s string) (string, error) { return s, validateOptionalName("field of Service", s) })
+	err = cmp.Or(err, fieldErr)
 	switch ttl, parseErr := time.ParseDuration(q.DNS.TTL); {
 	case err != nil || q.DNS.TTL == "":
 	case len(q.DNS.TTL) > MaxName || parseErr != nil || ttl < 0:
-		err = fmt.Errorf("%w: DNS.TTL %q is not a duration such as 10s", ErrInvalid, clip(q.DNS.TTL))
+		err = fmt.Errorf("%w: DNS.TTL %q is not a duration such as 10s", ErrInvalid, abbreviate(q.DNS.TTL))
 	}
 	switch {
 	case err != nil:
@@ -305,10 +305,10 @@ func (q *Query) Validate() error {
 	case q.Template.Type == NamePrefixMatch:
 		_, err = q.Service.rewrite(func(s string) (string, error) { return expand(s, variables{}.value) })
 	case q.Template.Type != "":
-		err = fmt.Errorf("%w: Template.Type %q is not %q", ErrInvalid, clip(q.Template.Type), NamePrefixMatch)
+		err = fmt.Errorf("%w: Template.Type %q is not %q", ErrInvalid, abbreviate(q.Template.Type), NamePrefixMatch)
 	}
 	if err != nil {
-		return fmt.Errorf("register query %q: %w", clip(q.Name), err)
+		return fmt.Errorf("register query %q: %w", abbreviate(q.Name), err)
 	}
 	return nil
 }
@@ -316,14 +316,14 @@ func (q *Query) Validate() error {
 func (s *ServiceQuery) validate() error {
 	f := &s.Failover
 	err := cmp.Or(
-		name("Service.Service", s.Service),
-		number("Failover.NearestN", f.NearestN),
-		atMost("failover datacenters", len(f.Datacenters), MaxTags),
-		atMost("failover targets", len(f.Targets), MaxTags),
-		atMost("ignored checks", len(s.IgnoreCheckIDs), MaxTags),
-		atMost("tags", len(s.Tags), MaxTags),
-		pairs("NodeMeta", s.NodeMeta),
-		pairs("ServiceMeta", s.ServiceMeta),
+		validateName("Service.Service", s.Service),
+		validateUint16("Failover.NearestN", f.NearestN),
+		validateCount("failover datacenters", len(f.Datacenters), MaxTags),
+		validateCount("failover targets", len(f.Targets), MaxTags),
+		validateCount("ignored checks", len(s.IgnoreCheckIDs), MaxTags),
+		validateCount("tags", len(s.Tags), MaxTags),
+		validatePairs("NodeMeta", s.NodeMeta),
+		validatePairs("ServiceMeta", s.ServiceMeta),
 	)
 	if err == nil && len(f.Targets) > 0 && (f.NearestN > 0 || len(f.Datacenters) > 0) {
 		err = fmt.Errorf("%w: Failover.Targets cannot be combined with NearestN or Datacenters", ErrInvalid)

@@ -23,17 +23,17 @@ func (t *Txn) register(r Registration) error {
 	if err := r.Validate(); err != nil {
 		return err
 	}
-	change, err := t.resolve(r)
+	change, err := t.planNodeChange(r)
 	if err != nil {
 		return fmt.Errorf("register node %q: %w", r.Node.Node, err)
 	}
 	if err := t.checkServices(r); err != nil {
 		return err
 	}
-	node := fold(r.Node.Node)
-	if change.rename != "" {
+	node := foldName(r.Node.Node)
+	if change.oldName != "" {
 		renamesNode.Hit()
-		t.removeNode(change.rename)
+		t.removeNode(change.oldName)
 	}
 	if change.node != nil {
 		t.putNode(change.node)
@@ -53,15 +53,15 @@ func (t *Txn) register(r Registration) error {
 
 // nodeChange is how a registration changes the table of nodes.
 type nodeChange struct {
-	node   *Node  // to store; nil if the node does not change
-	rename string // the old name of a renamed node, to be removed first; or ""
+	node    *Node  // to store; nil if the node does not change
+	oldName string // the old name of a renamed node, to be removed first; or ""
 }
 
-// resolve decides what a registration does to its node. The node may be known
+// planNodeChange decides what a registration does to its node. The node may be known
 // by its name, by its ID, by both or by neither.
-func (t *Txn) resolve(r Registration) (nodeChange, error) {
-	n, node := r.Node, fold(r.Node.Node)
-	named, exists := t.nodes.Get(node)
+func (t *Txn) planNodeChange(r Registration) (nodeChange, error) {
+	n, node := r.Node, foldName(r.Node.Node)
+	existing, exists := t.nodes.Get(node)
 	if exists && r.SkipNodeUpdate {
 		keepsNode.Hit()
 		return nodeChange{}, nil
@@ -70,27 +70,27 @@ func (t *Txn) resolve(r Registration) (nodeChange, error) {
 		return nodeChange{}, fmt.Errorf("%w: the node has no address", ErrInvalid)
 	}
 	if exists {
-		n.Node = named.Node // the spelling of the first registration stays
-		n.CreateIndex = named.CreateIndex
+		n.Node = existing.Node // the spelling of the first registration stays
+		n.CreateIndex = existing.CreateIndex
 		if n.ID == "" {
-			n.ID = named.ID // external registrations have no IDs
+			n.ID = existing.ID // external registrations have no IDs
 		}
 	}
-	rename, err := t.resolveID(n, named)
+	oldName, err := t.resolveID(n, existing)
 	if err != nil {
 		return nodeChange{}, err
 	}
-	if rename != "" {
-		holder, _ := t.nodes.Get(rename)
+	if oldName != "" {
+		holder, _ := t.nodes.Get(oldName)
 		n.CreateIndex = holder.CreateIndex
-	} else if exists && sameNode(named, &n) {
+	} else if exists && sameNode(existing, &n) {
 		return nodeChange{}, nil
 	}
 	if n.CreateIndex == 0 {
 		n.CreateIndex = t.index
 	}
 	n.ModifyIndex = t.index
-	return nodeChange{node: &n, rename: rename}, nil
+	return nodeChange{node: &n, oldName: oldName}, nil
 }
 
 // resolveID decides whether n may have its name and its ID. named is the node
@@ -103,17 +103,17 @@ func (t *Txn) resolve(r Registration) (nodeChange, error) {
 // gets a new name, everything under the old name is removed. But if the ID is
 // alive at another address, n is a copy of that machine. It is refused, because
 // the two would replace each other forever.
-func (t *Txn) resolveID(n Node, named *Node) (rename string, err error) {
+func (t *Txn) resolveID(n Node, existing *Node) (oldName string, err error) {
 	if n.ID == "" {
 		return "", nil
 	}
-	holder, held := t.ids.Get(fold(n.ID))
-	held = held && holder != fold(n.Node)
-	if named != nil && fold(named.ID) != fold(n.ID) && (named.ID != "" || held) && t.alive(fold(n.Node)) {
+	holder, idTaken := t.ids.Get(foldName(n.ID))
+	idTaken = idTaken && holder != foldName(n.Node)
+	if existing != nil && foldName(existing.ID) != foldName(n.ID) && (existing.ID != "" || idTaken) && t.alive(foldName(n.Node)) {
 		return "", fmt.Errorf("%w: the name is taken by the living node with ID %q at %s",
-			ErrConflict, named.ID, named.Address)
+			ErrConflict, existing.ID, existing.Address)
 	}
-	if !held {
+	if !idTaken {
 		return "", nil
 	}
 	if h, _ := t.nodes.Get(holder); t.alive(holder) && h.Address != n.Address {
@@ -137,7 +137,7 @@ func (t *Txn) checkServices(r Registration) error {
 		if c.ServiceID == "" || r.Service != nil && r.Service.ID == c.ServiceID {
 			continue
 		}
-		if _, ok := t.services.Get(radix.Key(fold(r.Node.Node), c.ServiceID)); !ok {
+		if _, ok := t.services.Get(radix.Key(foldName(r.Node.Node), c.ServiceID)); !ok {
 			return fmt.Errorf("register check %q: %w: no service with ID %q on node %q",
 				c.CheckID, ErrUnknown, c.ServiceID, r.Node.Node)
 		}
@@ -162,14 +162,14 @@ func (t *Txn) registerService(node string, s Service) {
 // to its checks. It runs last, because a registration may also move a check to
 // another service.
 func (t *Txn) relabelChecks(n *Node, service string) {
-	for _, c := range t.checksOf(fold(n.Node), service) {
+	for _, c := range t.checksOf(foldName(n.Node), service) {
 		t.registerCheck(n, *c)
 	}
 }
 
 // registerCheck stores c, unless the same check is already stored.
 func (t *Txn) registerCheck(n *Node, c Check) {
-	node := fold(n.Node)
+	node := foldName(n.Node)
 	c.Node, c.ServiceName, c.ServiceTags = n.Node, "", nil
 	if c.ServiceID != "" {
 		s, _ := t.services.Get(radix.Key(node, c.ServiceID))
@@ -188,7 +188,7 @@ func (t *Txn) registerCheck(n *Node, c Check) {
 
 // deregister removes what d names. If it does not exist, nothing happens.
 func (t *Txn) deregister(d Deregistration) {
-	node := fold(d.Node)
+	node := foldName(d.Node)
 	switch {
 	case d.ServiceID != "":
 		t.removeService(node, d.ServiceID)
@@ -209,5 +209,5 @@ func sameService(a, b *Service) bool {
 }
 
 func sameCheck(a, b *Check) bool {
-	return bytes.Equal(appendWholeCheck(nil, a), appendWholeCheck(nil, b))
+	return bytes.Equal(appendFullCheck(nil, a), appendFullCheck(nil, b))
 }

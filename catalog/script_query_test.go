@@ -23,36 +23,36 @@ import (
 //	queries, query ID, resolve NAME, each with "wait" at the end
 //	execute NAME near=N node=N ip=A seed=N elsewhere=dc2:HOST/...,dc3   dc3 does not answer
 //	             dc2 answers with an instance on each host; dc3 cannot be asked
-func (p *player) runQuery(c script.Command) string {
+func (r *scriptRunner) runQuery(c script.Command) string {
 	switch c.Verb {
 	case "create-query":
-		return p.write(Command{Op: OpCreateQuery, Query: scriptQuery(c)})
+		return r.write(Command{Op: OpCreateQuery, Query: scriptQuery(c)})
 	case "update-query":
-		return p.write(Command{Op: OpUpdateQuery, Query: scriptQuery(c)})
+		return r.write(Command{Op: OpUpdateQuery, Query: scriptQuery(c)})
 	case "delete-query":
-		return p.write(Command{Op: OpDeleteQuery, QueryID: c.Arg(0)})
+		return r.write(Command{Op: OpDeleteQuery, QueryID: c.Arg(0)})
 	case "end-session":
-		return p.change(func(txn *Txn) error { txn.EndSession(p.index, c.Arg(0)); return nil })
+		return r.applyEntry(func(txn *Txn) error { txn.EndSession(r.index, c.Arg(0)); return nil })
 	case "execute":
-		return p.execute(c)
+		return r.execute(c)
 	}
 	var w *radix.Waiter
 	if last := len(c.Args) - 1; last >= 0 && c.Args[last] == "wait" {
 		w = radix.NewWaiter(nil)
-		p.waiters = append(p.waiters, named{strings.Join(append([]string{c.Verb}, c.Args[:last]...), " "), w})
+		r.waiters = append(r.waiters, namedWaiter{strings.Join(append([]string{c.Verb}, c.Args[:last]...), " "), w})
 	}
 	switch c.Verb {
 	case "queries":
-		lines, index := each(renderQuery)(p.state.Queries(w))
+		lines, index := renderEach(renderQuery)(r.state.Queries(w))
 		return strings.Join(append(lines, fmt.Sprintf("index %d", index)), "\n")
 	case "query":
-		q, index := p.state.Query(c.Arg(0), w)
+		q, index := r.state.Query(c.Arg(0), w)
 		if q == nil {
 			return fmt.Sprintf("none\nindex %d", index)
 		}
 		return fmt.Sprintf("%s\nindex %d", renderQuery(q), index)
 	}
-	q, index, err := p.state.Resolve(c.Arg(0), w)
+	q, index, err := r.state.Resolve(c.Arg(0), w)
 	if err != nil {
 		return fmt.Sprintf("%v\nindex %d", err, index)
 	}
@@ -68,8 +68,8 @@ func scriptQuery(c script.Command) *Query {
 	}
 	meta := func(key string) map[string]string {
 		m := map[string]string{}
-		for _, p := range list(key) {
-			k, v, _ := strings.Cut(p, ":")
+		for _, pair := range list(key) {
+			k, v, _ := strings.Cut(pair, ":")
 			m[k] = v
 		}
 		return m
@@ -89,19 +89,19 @@ func scriptQuery(c script.Command) *Query {
 }
 
 // execute resolves a query and executes it.
-func (p *player) execute(c script.Command) string {
-	q, _, err := p.state.Resolve(c.Arg(0), nil)
+func (r *scriptRunner) execute(c script.Command) string {
+	q, _, err := r.state.Resolve(c.Arg(0), nil)
 	if err != nil {
 		return err.Error()
 	}
-	who := Asker{Near: c.Named["near"], Node: c.Named["node"]}
+	client := Asker{Near: c.Named["near"], Node: c.Named["node"]}
 	if c.Has("ip") {
-		who.Addr = netip.MustParseAddr(c.Named["ip"])
+		client.Addr = netip.MustParseAddr(c.Named["ip"])
 	}
-	var asked []string
+	var requests []string
 	hosts := map[string][]string{}
 	elsewhere := Elsewhere{Ask: func(dc string, q *Query) (found []Instance, err error) {
-		asked = append(asked, fmt.Sprintf("asks %s for %s", dc, q.Service.Service))
+		requests = append(requests, fmt.Sprintf("asks %s for %s", dc, q.Service.Service))
 		if hosts[dc] == nil {
 			return nil, errors.New("unreachable")
 		}
@@ -112,19 +112,19 @@ func (p *player) execute(c script.Command) string {
 	}}
 	if c.Has("elsewhere") {
 		for _, d := range strings.Split(c.Named["elsewhere"], ",") {
-			dc, list, has := strings.Cut(d, ":")
+			dc, list, hasHosts := strings.Cut(d, ":")
 			elsewhere.Nearest = append(elsewhere.Nearest, dc)
-			if has {
+			if hasHosts {
 				hosts[dc] = strings.FieldsFunc(list, func(r rune) bool { return r == '/' })
 			}
 		}
 	}
-	e := p.state.Execute(q, who, elsewhere, rand.New(rand.NewPCG(uint64(c.Int("seed", 1)), 0)))
+	e := r.state.Execute(q, client, elsewhere, rand.New(rand.NewPCG(uint64(c.Int("seed", 1)), 0)))
 	var lines []string
 	for _, i := range e.Instances {
 		lines = append(lines, renderInstance(i))
 	}
-	lines = append(slices.Clip(asked), lines...)
+	lines = append(slices.Clip(requests), lines...)
 	result := fmt.Sprintf("datacenter %q, sorted %v, %d failovers", e.Datacenter, e.Sorted, e.Failovers)
 	if e.Silent > 0 {
 		result += fmt.Sprintf(", %d without an answer", e.Silent)
@@ -135,9 +135,9 @@ func (p *player) execute(c script.Command) string {
 // renderQuery shows what of a query is not empty.
 func renderQuery(q *Query) string {
 	line := "query " + q.ID
-	add := func(what string, show bool, value any) {
-		if show {
-			line += fmt.Sprintf(", %s %v", what, value)
+	add := func(label string, present bool, value any) {
+		if present {
+			line += fmt.Sprintf(", %s %v", label, value)
 		}
 	}
 	s := &q.Service

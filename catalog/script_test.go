@@ -13,55 +13,55 @@ import (
 
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		p := &player{t: t, state: New()}
-		return p.run
+		r := &scriptRunner{t: t, state: New()}
+		return r.run
 	})
 }
 
-// player runs the commands of a script on a catalog. Every write is one log
+// scriptRunner runs the commands of a script on a catalog. Every write is one log
 // entry; indexes count up from 1.
-type player struct {
+type scriptRunner struct {
 	t       *testing.T
 	state   *State
 	index   uint64
-	waiters []named
+	waiters []namedWaiter
 }
 
-// named is a waiter of the script that has not fired yet.
-type named struct {
-	what string
+// namedWaiter is a waiter of the script that has not fired yet.
+type namedWaiter struct {
+	name string
 	w    *radix.Waiter
 }
 
-func (p *player) run(c script.Command) string {
+func (r *scriptRunner) run(c script.Command) string {
 	switch c.Verb {
 	case "register":
-		return p.write(Command{Op: OpRegister, Registration: registration(c)})
+		return r.write(Command{Op: OpRegister, Registration: scriptRegistration(c)})
 	case "deregister":
-		return p.write(Command{Op: OpDeregister, Deregistration: Deregistration{
+		return r.write(Command{Op: OpDeregister, Deregistration: Deregistration{
 			Node: c.Arg(0), ServiceID: c.Named["service"], CheckID: c.Named["check"],
 		}})
 	case "locate":
-		place := coordinate.Origin()
-		place.Height = float64(c.Int("ms", 0)) / 1000
-		return p.write(Command{Op: OpLocate, Coordinates: []Coordinate{{c.Arg(0), place}}})
+		coord := coordinate.Origin()
+		coord.Height = float64(c.Int("ms", 0)) / 1000
+		return r.write(Command{Op: OpLocate, Coordinates: []Coordinate{{c.Arg(0), coord}}})
 	case "reap":
-		return p.write(Command{Op: OpReap, UpTo: uint64(c.Int("index", 0))})
+		return r.write(Command{Op: OpReap, UpTo: uint64(c.Int("index", 0))})
 	case "create-query", "update-query", "delete-query", "end-session", "queries", "query", "resolve", "execute":
-		return p.runQuery(c)
+		return r.runQuery(c)
 	case "restore":
-		loaded := reload(p.t, p.state)
-		same := loaded.Hash() == p.state.Hash()
-		p.state = loaded
+		loaded := reload(r.t, r.state)
+		same := loaded.Hash() == r.state.Hash()
+		r.state = loaded
 		return fmt.Sprintf("same hash: %v", same)
 	}
-	return p.read(c)
+	return r.read(c)
 }
 
-// registration makes a registration of the arguments: a node, its addr and id;
+// scriptRegistration makes a registration of the arguments: a node, its addr and id;
 // a service with its id, tags and port; and checks as ID:status, each with
 // "of" as its service.
-func registration(c script.Command) Registration {
+func scriptRegistration(c script.Command) Registration {
 	r := Registration{Node: Node{Node: c.Arg(0), ID: c.Named["id"], Address: c.Named["addr"]}}
 	r.SkipNodeUpdate = r.Node.Address == ""
 	if c.Has("service") {
@@ -78,88 +78,88 @@ func registration(c script.Command) Registration {
 }
 
 // write applies one command and reports who woke up.
-func (p *player) write(c Command) string {
-	return p.change(func(txn *Txn) error { return txn.Apply(p.index, c) })
+func (r *scriptRunner) write(c Command) string {
+	return r.applyEntry(func(txn *Txn) error { return txn.Apply(r.index, c) })
 }
 
-// change makes one change as one log entry.
-func (p *player) change(apply func(*Txn) error) string {
-	p.index++
-	txn := p.state.Txn()
+// applyEntry makes one change as one log entry.
+func (r *scriptRunner) applyEntry(apply func(*Txn) error) string {
+	r.index++
+	txn := r.state.Txn()
 	err := apply(txn)
-	p.state = txn.Commit()
+	r.state = txn.Commit()
 	txn.Notify()
-	out := fmt.Sprintf("%d: ok", p.index)
+	out := fmt.Sprintf("%d: ok", r.index)
 	if err != nil {
-		out = fmt.Sprintf("%d: %v", p.index, err)
+		out = fmt.Sprintf("%d: %v", r.index, err)
 	}
-	var asleep []named
-	for _, n := range p.waiters {
+	var pending []namedWaiter
+	for _, n := range r.waiters {
 		if n.w.Fired() {
-			out += fmt.Sprintf("\nwakes %s", n.what)
+			out += fmt.Sprintf("\nwakes %s", n.name)
 			n.w.Stop()
 		} else {
-			asleep = append(asleep, n)
+			pending = append(pending, n)
 		}
 	}
-	p.waiters = asleep
+	r.waiters = pending
 	return out
 }
 
 // read answers a question and, if it ends with "wait", leaves a waiter behind.
-func (p *player) read(c script.Command) string {
+func (r *scriptRunner) read(c script.Command) string {
 	var w *radix.Waiter
 	name := c.Arg(0)
 	if last := len(c.Args) - 1; last >= 0 && c.Args[last] == "wait" {
 		w = radix.NewWaiter(nil)
-		p.waiters = append(p.waiters, named{strings.Join(append([]string{c.Verb}, c.Args[:last]...), " "), w})
+		r.waiters = append(r.waiters, namedWaiter{strings.Join(append([]string{c.Verb}, c.Args[:last]...), " "), w})
 	}
 	var lines []string
 	var index uint64
 	switch c.Verb {
 	case "nodes":
-		lines, index = each(renderNode)(p.state.Nodes(w))
+		lines, index = renderEach(renderNode)(r.state.Nodes(w))
 	case "node":
-		n, i := p.state.Node(name, w)
-		lines, index = optional(n), i
+		n, i := r.state.Node(name, w)
+		lines, index = renderOptionalNode(n), i
 	case "node-by-id":
-		n, i := p.state.NodeByID(name, w)
-		lines, index = optional(n), i
+		n, i := r.state.NodeByID(name, w)
+		lines, index = renderOptionalNode(n), i
 	case "nodes-by-address":
-		lines, index = each(renderNode)(p.state.NodesByAddress(netip.MustParseAddr(name), w))
+		lines, index = renderEach(renderNode)(r.state.NodesByAddress(netip.MustParseAddr(name), w))
 	case "node-services":
-		n, services, i := p.state.NodeServices(name, w)
-		lines, index = each(renderService)(services, i)
-		lines = append(optional(n), lines...)
+		n, services, i := r.state.NodeServices(name, w)
+		lines, index = renderEach(renderService)(services, i)
+		lines = append(renderOptionalNode(n), lines...)
 	case "services":
-		services, i := p.state.Services(w)
+		services, i := r.state.Services(w)
 		for _, name := range sortedKeys(services) {
 			lines = append(lines, fmt.Sprintf("%s %q", name, services[name]))
 		}
 		index = i
 	case "instances":
-		lines, index = each(renderInstance)(p.state.Instances(name, w))
+		lines, index = renderEach(renderInstance)(r.state.Instances(name, w))
 	case "node-checks":
-		lines, index = each(renderCheck)(p.state.NodeChecks(name, w))
+		lines, index = renderEach(renderCheck)(r.state.NodeChecks(name, w))
 	case "service-checks":
-		lines, index = each(renderCheck)(p.state.ServiceChecks(name, w))
+		lines, index = renderEach(renderCheck)(r.state.ServiceChecks(name, w))
 	case "coordinates":
-		lines, index = each(renderCoordinate)(p.state.Coordinates(w))
+		lines, index = renderEach(renderCoordinate)(r.state.Coordinates(w))
 	case "coordinate":
-		place, i := p.state.Coordinate(name, w)
-		if index = i; place != nil {
-			lines = []string{renderCoordinate(place)}
+		coord, i := r.state.Coordinate(name, w)
+		if index = i; coord != nil {
+			lines = []string{renderCoordinate(coord)}
 		}
 	case "state":
-		lines, index = each(renderCheck)(p.state.ChecksInState(name, w))
+		lines, index = renderEach(renderCheck)(r.state.ChecksInState(name, w))
 	default:
 		return "unknown verb " + c.Verb
 	}
 	return strings.Join(append(lines, fmt.Sprintf("index %d", index)), "\n")
 }
 
-// each returns a function that renders the values of an answer.
-func each[V any](render func(V) string) func([]V, uint64) ([]string, uint64) {
+// renderEach returns a function that renders the values of an answer.
+func renderEach[V any](render func(V) string) func([]V, uint64) ([]string, uint64) {
 	return func(values []V, index uint64) (lines []string, _ uint64) {
 		for _, v := range values {
 			lines = append(lines, render(v))
@@ -168,7 +168,7 @@ func each[V any](render func(V) string) func([]V, uint64) ([]string, uint64) {
 	}
 }
 
-func optional(n *Node) []string {
+func renderOptionalNode(n *Node) []string {
 	if n == nil {
 		return []string{"none"}
 	}

@@ -38,7 +38,7 @@ func (s *State) Save(w io.Writer) error {
 // ignores them.
 func (s *State) write(w io.Writer) {
 	var frame []byte
-	put := func(payload []byte) []byte {
+	writeFrame := func(payload []byte) []byte {
 		frame = wire.AppendFrame(frame[:0], payload)
 		w.Write(frame)
 		return payload[:0]
@@ -48,26 +48,26 @@ func (s *State) write(w io.Writer) {
 	for _, n := range []int{s.nodes.Len(), s.services.Len(), s.checks.Len(), s.marks.live.Len(), s.marks.tombs.Len(), s.coordinates.Len(), s.queries.Len()} {
 		p = wire.AppendUvarint(p, uint64(n))
 	}
-	p = put(p)
+	p = writeFrame(p)
 	for _, n := range s.nodes.All("", nil) {
-		p = put(appendIndexes(appendNode(p, n), n.CreateIndex, n.ModifyIndex))
+		p = writeFrame(appendIndexes(appendNode(p, n), n.CreateIndex, n.ModifyIndex))
 	}
 	for k, v := range s.services.All("", nil) {
 		p = wire.AppendString(p, k[:len(k)-len(radix.Separator)-len(v.ID)])
-		p = put(appendIndexes(appendService(p, v), v.CreateIndex, v.ModifyIndex))
+		p = writeFrame(appendIndexes(appendService(p, v), v.CreateIndex, v.ModifyIndex))
 	}
 	for _, c := range s.checks.All("", nil) {
-		p = put(wire.AppendString(appendIndexes(appendCheck(p, c), c.CreateIndex, c.ModifyIndex), c.Definition))
+		p = writeFrame(wire.AppendString(appendIndexes(appendCheck(p, c), c.CreateIndex, c.ModifyIndex), c.Definition))
 	}
 	for _, c := range s.coordinates.All("", nil) {
-		p = put(appendCoordinate(p, c))
+		p = writeFrame(appendCoordinate(p, c))
 	}
 	for _, q := range s.queries.All("", nil) {
-		p = put(appendIndexes(appendQuery(p, q), q.CreateIndex, q.ModifyIndex))
+		p = writeFrame(appendIndexes(appendQuery(p, q), q.CreateIndex, q.ModifyIndex))
 	}
 	for _, marks := range []radix.Tree[uint64]{s.marks.live, s.marks.tombs} {
 		for k, mark := range marks.All("", nil) {
-			p = put(wire.AppendUvarint(wire.AppendString(p, k), mark))
+			p = writeFrame(wire.AppendUvarint(wire.AppendString(p, k), mark))
 		}
 	}
 }
@@ -80,16 +80,16 @@ func appendIndexes(dst []byte, create, modify uint64) []byte {
 // many small reads, so src should be buffered.
 func Load(src io.Reader) (*State, error) {
 	l := &loader{src: src, txn: New().Txn()}
-	h := l.header()
-	l.each(h.nodes, l.node)
-	l.each(h.services, l.service)
-	l.each(h.checks, l.check)
-	l.each(h.coordinates, l.coordinate)
-	l.each(h.queries, l.query)
-	l.txn.settle()
+	h := l.readHeader()
+	l.readFrames(h.nodes, l.loadNode)
+	l.readFrames(h.services, l.loadService)
+	l.readFrames(h.checks, l.loadCheck)
+	l.readFrames(h.coordinates, l.loadCoordinate)
+	l.readFrames(h.queries, l.loadQuery)
+	l.txn.finishCommand()
 	l.txn.marks = marksTxn{live: radix.New[uint64]().Txn(), tombs: radix.New[uint64]().Txn(), floor: h.floor}
-	l.each(h.live, func(r *wire.Reader) { l.mark(r, &l.txn.marks.live) })
-	l.each(h.tombs, func(r *wire.Reader) { l.mark(r, &l.txn.marks.tombs) })
+	l.readFrames(h.live, func(r *wire.Reader) { l.loadMark(r, &l.txn.marks.live) })
+	l.readFrames(h.tombs, func(r *wire.Reader) { l.loadMark(r, &l.txn.marks.tombs) })
 	if l.err != nil {
 		return nil, fmt.Errorf("catalog: load snapshot: %w", l.err)
 	}
@@ -112,8 +112,8 @@ type loader struct {
 	version byte
 }
 
-// each reads n frames with decode.
-func (l *loader) each(n uint64, decode func(*wire.Reader)) {
+// readFrames reads n frames with decode.
+func (l *loader) readFrames(n uint64, decode func(*wire.Reader)) {
 	for ; n > 0 && l.err == nil; n-- {
 		if l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrame); l.err == io.EOF {
 			l.err = io.ErrUnexpectedEOF
@@ -126,8 +126,8 @@ func (l *loader) each(n uint64, decode func(*wire.Reader)) {
 	}
 }
 
-func (l *loader) header() (h header) {
-	l.each(1, func(r *wire.Reader) {
+func (l *loader) readHeader() (h header) {
+	l.readFrames(1, func(r *wire.Reader) {
 		if magic := r.Take(len(snapshotMagic)); string(magic) != snapshotMagic {
 			r.Fail(fmt.Errorf("%w: not a catalog snapshot", wire.ErrValue))
 		}
@@ -147,41 +147,41 @@ func (l *loader) header() (h header) {
 	return h
 }
 
-func (l *loader) node(r *wire.Reader) {
+func (l *loader) loadNode(r *wire.Reader) {
 	n := decodeNode(r)
 	n.CreateIndex, n.ModifyIndex = r.Uvarint(), r.Uvarint()
-	_, known := l.txn.nodes.Get(fold(n.Node))
-	_, taken := l.txn.ids.Get(fold(n.ID))
-	l.refuse(r, known || taken, n.validate())
+	_, duplicate := l.txn.nodes.Get(foldName(n.Node))
+	_, taken := l.txn.ids.Get(foldName(n.ID))
+	l.checkRow(r, duplicate || taken, n.validate())
 	if r.Err() == nil {
 		l.txn.putNode(&n)
 	}
 }
 
-func (l *loader) service(r *wire.Reader) {
+func (l *loader) loadService(r *wire.Reader) {
 	node, s := r.String(maxKey), decodeService(r)
 	s.CreateIndex, s.ModifyIndex = r.Uvarint(), r.Uvarint()
 	_, ok := l.txn.nodes.Get(node)
-	_, known := l.txn.services.Get(radix.Key(node, s.ID))
-	l.refuse(r, !ok || known, s.validate())
+	_, duplicate := l.txn.services.Get(radix.Key(node, s.ID))
+	l.checkRow(r, !ok || duplicate, s.validate())
 	if r.Err() == nil {
 		l.txn.putService(node, &s)
 	}
 }
 
-func (l *loader) check(r *wire.Reader) {
+func (l *loader) loadCheck(r *wire.Reader) {
 	c := decodeCheck(r)
 	c.CreateIndex, c.ModifyIndex = r.Uvarint(), r.Uvarint()
 	if l.version > 3 {
 		c.Definition = r.String(MaxText)
 	}
-	node := fold(c.Node)
+	node := foldName(c.Node)
 	n, ok := l.txn.nodes.Get(node)
-	_, known := l.txn.checks.Get(radix.Key(node, c.CheckID))
-	l.refuse(r, !ok || n.Node != c.Node || known, c.validate())
+	_, duplicate := l.txn.checks.Get(radix.Key(node, c.CheckID))
+	l.checkRow(r, !ok || n.Node != c.Node || duplicate, c.validate())
 	if c.ServiceID != "" {
 		s, ok := l.txn.services.Get(radix.Key(node, c.ServiceID))
-		if l.refuse(r, !ok, nil); ok {
+		if l.checkRow(r, !ok, nil); ok {
 			c.ServiceName, c.ServiceTags = s.Service, s.Tags
 		}
 	}
@@ -190,42 +190,42 @@ func (l *loader) check(r *wire.Reader) {
 	}
 }
 
-func (l *loader) coordinate(r *wire.Reader) {
+func (l *loader) loadCoordinate(r *wire.Reader) {
 	c := decodeCoordinate(r)
-	node := fold(c.Node)
+	node := foldName(c.Node)
 	n, ok := l.txn.nodes.Get(node)
-	_, known := l.txn.coordinates.Get(node)
-	l.refuse(r, !ok || n.Node != c.Node || known, nil)
+	_, duplicate := l.txn.coordinates.Get(node)
+	l.checkRow(r, !ok || n.Node != c.Node || duplicate, nil)
 	if r.Err() == nil {
 		l.txn.putCoordinate(node, &c)
 	}
 }
 
-func (l *loader) query(r *wire.Reader) {
+func (l *loader) loadQuery(r *wire.Reader) {
 	q := decodeQuery(r)
 	q.CreateIndex, q.ModifyIndex = r.Uvarint(), r.Uvarint()
-	_, known := l.txn.queries.Get(fold(q.ID))
-	l.refuse(r, known, l.txn.checkQuery(&q))
+	_, duplicate := l.txn.queries.Get(foldName(q.ID))
+	l.checkRow(r, duplicate, l.txn.checkQuery(&q))
 	if r.Err() == nil {
 		l.txn.putQuery(&q)
 	}
 }
 
-func (l *loader) mark(r *wire.Reader, marks *radix.Txn[uint64]) {
+func (l *loader) loadMark(r *wire.Reader, marks *radix.Txn[uint64]) {
 	k, mark := r.String(maxKey), r.Uvarint()
-	l.refuse(r, k == "", nil)
+	l.checkRow(r, k == "", nil)
 	if r.Err() == nil {
 		marks.Insert(k, mark)
 	}
 }
 
-// refuse fails r if a row is invalid, if it is a duplicate, or if it belongs to
+// checkRow fails r if a row is invalid, if it is a duplicate, or if it belongs to
 // something unknown.
-func (l *loader) refuse(r *wire.Reader, misplaced bool, invalid error) {
-	if misplaced {
+func (l *loader) checkRow(r *wire.Reader, inconsistent bool, validationErr error) {
+	if inconsistent {
 		r.Fail(fmt.Errorf("%w: a row is double or belongs to nothing", wire.ErrValue))
 	}
-	if invalid != nil {
-		r.Fail(invalid)
+	if validationErr != nil {
+		r.Fail(validationErr)
 	}
 }

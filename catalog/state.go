@@ -79,21 +79,21 @@ func New() *State {
 
 // Nodes returns all nodes, sorted by name.
 func (s *State) Nodes(w *radix.Waiter) ([]*Node, uint64) {
-	index := s.marks.index(aboutNodes, "", w)
+	index := s.marks.index(topicNodes, "", w)
 	return values(s.nodes, ""), index
 }
 
 // Node returns the node with this name, or nil. Case is ignored.
 func (s *State) Node(name string, w *radix.Waiter) (*Node, uint64) {
-	index := s.marks.index(aboutNode, fold(name), w)
-	n, _ := s.nodes.Get(fold(name), nil)
+	index := s.marks.index(topicNode, foldName(name), w)
+	n, _ := s.nodes.Get(foldName(name), nil)
 	return n, index
 }
 
 // NodeByID returns the node with this ID, or nil. Case is ignored.
 func (s *State) NodeByID(id string, w *radix.Waiter) (*Node, uint64) {
-	index := s.marks.index(aboutNodeID, fold(id), w)
-	if node, ok := s.ids.Get(fold(id), nil); ok {
+	index := s.marks.index(topicNodeID, foldName(id), w)
+	if node, ok := s.ids.Get(foldName(id), nil); ok {
 		n, _ := s.nodes.Get(node, nil)
 		return n, index
 	}
@@ -110,9 +110,9 @@ func (s *State) NodeByIDPrefix(prefix string, w *radix.Waiter) (*Node, uint64) {
 	if len(prefix) < minIDPrefix {
 		return nil, 0
 	}
-	index := s.marks.indexUnder(aboutNodeID, fold(prefix), w)
+	index := s.marks.indexUnder(topicNodeID, foldName(prefix), w)
 	var found []string
-	for _, node := range s.ids.All(fold(prefix), nil) {
+	for _, node := range s.ids.All(foldName(prefix), nil) {
 		if found = append(found, node); len(found) > 1 {
 			return nil, index
 		}
@@ -127,8 +127,8 @@ func (s *State) NodeByIDPrefix(prefix string, w *radix.Waiter) (*Node, uint64) {
 // NodesByAddress returns the nodes that are registered with this IP address,
 // sorted by name.
 func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint64) {
-	address := canonical(addr.String())
-	index := s.marks.index(aboutAddress, address, w)
+	address := canonicalIP(addr.String())
+	index := s.marks.index(topicAddress, address, w)
 	var nodes []*Node
 	for _, node := range s.addresses.All(radix.Under(address), nil) {
 		n, _ := s.nodes.Get(node, nil)
@@ -142,7 +142,7 @@ func (s *State) NodesByAddress(addr netip.Addr, w *radix.Waiter) ([]*Node, uint6
 // to wait for a change, so it has no mark.
 func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 	var nodes []*Node
-	for _, node := range s.reverse.All(radix.Under(canonical(addr.String())), nil) {
+	for _, node := range s.reverse.All(radix.Under(canonicalIP(addr.String())), nil) {
 		n, _ := s.nodes.Get(node, nil)
 		nodes = append(nodes, n)
 	}
@@ -154,7 +154,7 @@ func (s *State) NodesByLANAddress(addr netip.Addr) []*Node {
 // use it. There is no way to wait for a change, so it has no mark.
 func (s *State) ServicesByAddress(addr netip.Addr) []string {
 	var names []string
-	for _, name := range s.hosts.All(radix.Under(canonical(addr.String())), nil) {
+	for _, name := range s.hosts.All(radix.Under(canonicalIP(addr.String())), nil) {
 		names = append(names, name)
 	}
 	slices.Sort(names)
@@ -164,7 +164,7 @@ func (s *State) ServicesByAddress(addr netip.Addr) []string {
 // ByWANAddress returns the nodes, and the sorted names of the services, that have
 // this IP address as wan, wan_ipv4 or wan_ipv6, but not as a LAN address.
 func (s *State) ByWANAddress(addr netip.Addr) (nodes []*Node, services []string) {
-	prefix := radix.Under(wanPrefix + canonical(addr.String()))
+	prefix := radix.Under(wanPrefix + canonicalIP(addr.String()))
 	for _, node := range s.reverse.All(prefix, nil) {
 		n, _ := s.nodes.Get(node, nil)
 		nodes = append(nodes, n)
@@ -179,15 +179,15 @@ func (s *State) ByWANAddress(addr netip.Addr) (nodes []*Node, services []string)
 // NodeServices returns a node and its services, sorted by ID. If there is no
 // node with this name, it returns nil.
 func (s *State) NodeServices(node string, w *radix.Waiter) (*Node, []*Service, uint64) {
-	index := s.marks.index(aboutNodeServices, fold(node), w)
-	n, _ := s.nodes.Get(fold(node), nil)
-	return n, values(s.services, radix.Under(fold(node))), index
+	index := s.marks.index(topicNodeServices, foldName(node), w)
+	n, _ := s.nodes.Get(foldName(node), nil)
+	return n, values(s.services, radix.Under(foldName(node))), index
 }
 
 // Services returns the names of all services. Each has the sorted tags of all
 // its instances.
 func (s *State) Services(w *radix.Waiter) (map[string][]string, uint64) {
-	index := s.marks.index(aboutServices, "", w)
+	index := s.marks.index(topicServices, "", w)
 	services := map[string][]string{}
 	for key := range s.tags.All("", nil) {
 		if name, tag, ok := splitTagKey(key); ok {
@@ -202,9 +202,9 @@ func (s *State) Services(w *radix.Waiter) (map[string][]string, uint64) {
 // Instances returns the instances of a service, sorted by node and ID. Case is
 // ignored in the service's name.
 func (s *State) Instances(service string, w *radix.Waiter) ([]Instance, uint64) {
-	index := s.marks.index(aboutInstances, fold(service), w)
+	index := s.marks.index(topicInstances, foldName(service), w)
 	var instances []Instance
-	for _, i := range s.instances.All(radix.Under(fold(service)), nil) {
+	for _, i := range s.instances.All(radix.Under(foldName(service)), nil) {
 		instances = append(instances, *i)
 	}
 	return instances, index
@@ -215,8 +215,8 @@ func (s *State) Instances(service string, w *radix.Waiter) ([]Instance, uint64) 
 func (s *State) AllInstances(w *radix.Waiter) ([]Instance, uint64) {
 	// A removed service has no mark in live, but its removal changed the list
 	// of services.
-	index := s.marks.index(aboutServices, "", w)
-	for _, mark := range s.marks.live.All(aboutInstances.of(""), w) {
+	index := s.marks.index(topicServices, "", w)
+	for _, mark := range s.marks.live.All(topicInstances.key(""), w) {
 		index = max(index, mark)
 	}
 	var instances []Instance
@@ -229,23 +229,23 @@ func (s *State) AllInstances(w *radix.Waiter) ([]Instance, uint64) {
 // NodeChecks returns all checks on a node, including those of its services,
 // sorted by ID.
 func (s *State) NodeChecks(node string, w *radix.Waiter) ([]*Check, uint64) {
-	index := s.marks.index(aboutNodeChecks, fold(node), w)
-	return values(s.checks, radix.Under(fold(node))), index
+	index := s.marks.index(topicNodeChecks, foldName(node), w)
+	return values(s.checks, radix.Under(foldName(node))), index
 }
 
 // Check returns the check with this ID on a node, or nil. Case is ignored in
 // the node's name. There is no way to wait for a change, so it has no mark.
 func (s *State) Check(node, id string) *Check {
-	c, _ := s.checks.Get(radix.Key(fold(node), id), nil)
+	c, _ := s.checks.Get(radix.Key(foldName(node), id), nil)
 	return c
 }
 
 // ServiceChecks returns the checks of a service's instances, without those of
 // their nodes, sorted by node, service ID and check ID.
 func (s *State) ServiceChecks(service string, w *radix.Waiter) ([]*Check, uint64) {
-	index := s.marks.index(aboutServiceChecks, fold(service), w)
+	index := s.marks.index(topicServiceChecks, foldName(service), w)
 	var checks []*Check
-	for _, c := range serviceChecks(s.instances.All(radix.Under(fold(service)), nil)) {
+	for _, c := range serviceChecks(s.instances.All(radix.Under(foldName(service)), nil)) {
 		checks = append(checks, c)
 	}
 	return checks, index
@@ -268,7 +268,7 @@ func serviceChecks(instances iter.Seq2[string, *Instance]) iter.Seq2[string, *Ch
 // ChecksInState returns the checks with the status Passing, Warning or
 // Critical, or all checks for AnyState. They are sorted by node and check ID.
 func (s *State) ChecksInState(status string, w *radix.Waiter) ([]*Check, uint64) {
-	index := s.marks.index(aboutStatus, status, w)
+	index := s.marks.index(topicStatus, status, w)
 	if status == AnyState {
 		return values(s.checks, ""), index
 	}
@@ -297,13 +297,13 @@ func (s *State) Hash() uint64 {
 	return h.Sum64()
 }
 
-// fold returns a name in lower case, so that names that differ only in case
+// foldName returns a name in lower case, so that names that differ only in case
 // become equal.
-func fold(name string) string { return strings.ToLower(name) }
+func foldName(name string) string { return strings.ToLower(name) }
 
-// canonical returns the form in which an IP address is indexed. It returns ""
+// canonicalIP returns the form in which an IP address is indexed. It returns ""
 // if s is something else, such as a host name.
-func canonical(s string) string {
+func canonicalIP(s string) string {
 	addr, err := netip.ParseAddr(s)
 	if err != nil {
 		return ""
@@ -329,7 +329,7 @@ func (s *State) Usage() Usage {
 	u := Usage{Nodes: s.nodes.Len(), Instances: s.services.Len(), Kinds: map[string]int{}}
 	last := ""
 	for key, i := range s.instances.All("", nil) {
-		if name := key[:len(fold(i.Service.Service))]; name != last {
+		if name := key[:len(foldName(i.Service.Service))]; name != last {
 			u.Services, last = u.Services+1, name
 		}
 		u.Kinds[i.Service.Kind]++

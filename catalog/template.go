@@ -41,16 +41,16 @@ func CompileRegexp(re string) (*regexp.Regexp, error) {
 	return compiled, nil
 }
 
-// fill returns the query for a name that the template matches.
-func (t *template) fill(asked string) (*Query, error) {
-	vars := variables{full: asked, prefix: t.query.Name}
-	if len(fold(asked)) == len(asked) { // folding kept every letter at its offset
-		vars.suffix = asked[len(fold(t.query.Name)):]
+// instantiate returns the query for a name that the template matches.
+func (t *template) instantiate(requested string) (*Query, error) {
+	vars := variables{full: requested, prefix: t.query.Name}
+	if len(foldName(requested)) == len(requested) { // folding kept every letter at its offset
+		vars.suffix = requested[len(foldName(t.query.Name)):]
 	} else {
-		vars.suffix = fold(asked)[len(fold(t.query.Name)):]
+		vars.suffix = foldName(requested)[len(foldName(t.query.Name)):]
 	}
 	if t.re != nil {
-		vars.groups = t.re.FindStringSubmatch(asked)
+		vars.groups = t.re.FindStringSubmatch(requested)
 	}
 	q := *t.query
 	var err error
@@ -83,7 +83,7 @@ func (v variables) value(name string) (string, error) {
 	n, ok := groupNumber(name)
 	if !ok {
 		return "", fmt.Errorf("%w: the variable ${%s} is none of name.full, name.prefix, name.suffix, match(N) and agent.segment",
-			ErrInvalid, clip(name))
+			ErrInvalid, abbreviate(name))
 	}
 	if n < len(v.groups) {
 		return v.groups[n], nil
@@ -94,10 +94,10 @@ func (v variables) value(name string) (string, error) {
 // groupNumber returns N of "match(N)".
 func groupNumber(name string) (n int, ok bool) {
 	arg, isMatch := strings.CutPrefix(name, "match")
-	arg, opens := strings.CutPrefix(strings.TrimSpace(arg), "(")
-	arg, closes := strings.CutSuffix(arg, ")")
+	arg, hasOpen := strings.CutPrefix(strings.TrimSpace(arg), "(")
+	arg, hasClose := strings.CutSuffix(arg, ")")
 	n, err := strconv.Atoi(strings.TrimSpace(arg))
-	return n, isMatch && opens && closes && err == nil && n >= 0
+	return n, isMatch && hasOpen && hasClose && err == nil && n >= 0
 }
 
 // expand replaces each ${NAME} in s by the value of NAME. "$${" becomes "${".
@@ -116,7 +116,7 @@ func expand(s string, value func(name string) (string, error)) (string, error) {
 		}
 		variable, after, closed := strings.Cut(rest, "}")
 		if !closed {
-			return "", fmt.Errorf("%w: %q lacks the } of ${", ErrInvalid, clip(s))
+			return "", fmt.Errorf("%w: %q lacks the } of ${", ErrInvalid, abbreviate(s))
 		}
 		text, err := value(strings.TrimSpace(variable))
 		if err != nil {
@@ -130,36 +130,36 @@ func expand(s string, value func(name string) (string, error)) (string, error) {
 // rewrite returns a copy of s with f applied to each of its strings, and the
 // first error of f. The keys of maps stay as they are.
 func (s ServiceQuery) rewrite(f func(string) (string, error)) (ServiceQuery, error) {
-	var failed error
-	one := func(in string) string {
+	var firstErr error
+	rewriteString := func(in string) string {
 		out, err := f(in)
-		failed = cmp.Or(failed, err)
+		firstErr = cmp.Or(firstErr, err)
 		return out
 	}
-	list := func(in []string) (out []string) {
+	rewriteList := func(in []string) (out []string) {
 		for _, e := range in {
-			out = append(out, one(e))
+			out = append(out, rewriteString(e))
 		}
 		return out
 	}
-	table := func(in map[string]string) map[string]string {
+	rewriteMap := func(in map[string]string) map[string]string {
 		if in == nil {
 			return nil
 		}
 		out := make(map[string]string, len(in))
 		for _, k := range sortedKeys(in) {
-			out[k] = one(in[k])
+			out[k] = rewriteString(in[k])
 		}
 		return out
 	}
-	s.Service, s.Near = one(s.Service), one(s.Near)
-	s.IgnoreCheckIDs, s.Tags = list(s.IgnoreCheckIDs), list(s.Tags)
-	s.NodeMeta, s.ServiceMeta = table(s.NodeMeta), table(s.ServiceMeta)
-	s.Failover.Datacenters = list(s.Failover.Datacenters)
+	s.Service, s.Near = rewriteString(s.Service), rewriteString(s.Near)
+	s.IgnoreCheckIDs, s.Tags = rewriteList(s.IgnoreCheckIDs), rewriteList(s.Tags)
+	s.NodeMeta, s.ServiceMeta = rewriteMap(s.NodeMeta), rewriteMap(s.ServiceMeta)
+	s.Failover.Datacenters = rewriteList(s.Failover.Datacenters)
 	s.Failover.Targets = slices.Clone(s.Failover.Targets)
 	for i := range s.Failover.Targets {
 		t := &s.Failover.Targets[i]
-		t.Peer, t.Datacenter = one(t.Peer), one(t.Datacenter)
+		t.Peer, t.Datacenter = rewriteString(t.Peer), rewriteString(t.Datacenter)
 	}
-	return s, failed
+	return s, firstErr
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestResolveRefusesTooLongName(t *testing.T) {
+func TestResolveRejectsNameOverLimit(t *testing.T) {
 	txn := New().Txn()
 	if err := txn.Apply(1, Command{Op: OpCreateQuery, Query: &Query{ID: "t", Template: QueryTemplate{Type: NamePrefixMatch},
 		Service: ServiceQuery{Service: strings.Repeat("${name.full}", MaxName/12)}}}); err != nil {
@@ -42,14 +42,14 @@ func FuzzTemplate(f *testing.F) {
 	f.Add("geo-", "^geo-(.*)$", "${match(1)}-${name.suffix}$${", "geo-db")
 	f.Add("", "", "${name.full", "x")
 	f.Add("İ", "(?i)i", "${ match( 2 ) }${agent.segment}", "i̇x")
-	f.Fuzz(func(t *testing.T, name, re, service, asked string) {
+	f.Fuzz(func(t *testing.T, name, re, service, requested string) {
 		q := &Query{ID: "t", Name: name, Template: QueryTemplate{Type: NamePrefixMatch, Regexp: re},
 			Service: ServiceQuery{Service: service, Tags: []string{service}, NodeMeta: map[string]string{"k": service}}}
 		txn := New().Txn()
 		if txn.Apply(1, Command{Op: OpCreateQuery, Query: q}) != nil {
 			return
 		}
-		got, _, err := txn.Commit().Resolve(asked, nil)
+		got, _, err := txn.Commit().Resolve(requested, nil)
 		switch {
 		case errors.Is(err, ErrNoQuery), errors.Is(err, ErrTemplateByID):
 		case err != nil:

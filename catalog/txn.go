@@ -123,7 +123,7 @@ func (t *Txn) Apply(index uint64, c Command) error {
 	case OpReap:
 		t.marks.reap(c.UpTo)
 	case OpLocate:
-		err = t.locate(c.Coordinates)
+		err = t.updateCoordinates(c.Coordinates)
 	case OpCreateQuery:
 		err = t.createQuery(c.Query)
 	case OpUpdateQuery:
@@ -136,33 +136,33 @@ func (t *Txn) Apply(index uint64, c Command) error {
 	if err != nil {
 		return fmt.Errorf("catalog: %w", err)
 	}
-	t.settle()
+	t.finishCommand()
 	return nil
 }
 
-// settle ends a command. It updates the views that depend on more than one row,
+// finishCommand ends a command. It updates the views that depend on more than one row,
 // and then sets the marks.
-func (t *Txn) settle() {
-	t.rebuild()
-	t.settleTags()
-	t.settleMarks()
+func (t *Txn) finishCommand() {
+	t.rebuildStale()
+	t.flushTagCounts()
+	t.flushMarks()
 }
 
 // instanceRef names a service on a node. If service is "", it names all of
 // them.
 type instanceRef struct{ node, service string }
 
-// rebuild rebuilds the instances that the command has changed.
-func (t *Txn) rebuild() {
+// rebuildStale rebuilds the instances that the command has changed.
+func (t *Txn) rebuildStale() {
 	slices.SortFunc(t.stale, compareRefs)
-	whole := "" // the node whose instances were all rebuilt; its ref with service "" sorts first
+	rebuiltNode := "" // the node whose instances were all rebuilt; its ref with service "" sorts first
 	for _, ref := range slices.Compact(t.stale) {
-		if ref.node == whole {
+		if ref.node == rebuiltNode {
 			continue
 		}
 		t.rebuildInstances(ref)
 		if ref.service == "" {
-			whole = ref.node
+			rebuiltNode = ref.node
 		}
 	}
 	t.stale = t.stale[:0]
@@ -170,4 +170,4 @@ func (t *Txn) rebuild() {
 
 // Abandon wakes all waiters on s. Call it when s was replaced by a State that
 // was not made from it by a transaction, such as a restored one.
-func (s *State) Abandon() { s.marks.live.Abandon() }
+func (s *State) Abandon() { s.marks.live.WakeAll() }

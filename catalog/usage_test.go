@@ -28,11 +28,11 @@ func TestUsageCountsNodesServicesAndInstances(t *testing.T) {
 		names := map[string]bool{}
 		for _, n := range nodes {
 			_, services, _ := s.NodeServices(n.Node, nil)
-			for _, x := range services {
+			for _, svc := range services {
 				want.Instances++
-				want.Kinds[x.Kind]++
-				names[strings.ToLower(x.Service)] = true
-				if x.Service == "consul" {
+				want.Kinds[svc.Kind]++
+				names[strings.ToLower(svc.Service)] = true
+				if svc.Service == "consul" {
 					want.Servers++
 				}
 			}

@@ -42,24 +42,24 @@ func (r Registration) Normalize() Registration {
 // any state. r must be normalized.
 func (r Registration) Validate() error {
 	if err := r.Node.validate(); err != nil {
-		return fmt.Errorf("register node %q: %w", clip(r.Node.Node), err)
+		return fmt.Errorf("register node %q: %w", abbreviate(r.Node.Node), err)
 	}
 	if r.Service != nil {
 		if err := r.Service.validate(); err != nil {
-			return fmt.Errorf("register service %q: %w", clip(r.Service.ID), err)
+			return fmt.Errorf("register service %q: %w", abbreviate(r.Service.ID), err)
 		}
 	}
 	if len(r.Checks) > MaxChecks {
-		return fmt.Errorf("register node %q: %w: %d checks, at most %d", clip(r.Node.Node), ErrInvalid, len(r.Checks), MaxChecks)
+		return fmt.Errorf("register node %q: %w: %d checks, at most %d", abbreviate(r.Node.Node), ErrInvalid, len(r.Checks), MaxChecks)
 	}
 	for i := range r.Checks {
 		c := &r.Checks[i]
 		err := c.validate()
-		if err == nil && fold(c.Node) != fold(r.Node.Node) {
-			err = fmt.Errorf("%w: it is of node %q, not %q", ErrInvalid, clip(c.Node), clip(r.Node.Node))
+		if err == nil && foldName(c.Node) != foldName(r.Node.Node) {
+			err = fmt.Errorf("%w: it is of node %q, not %q", ErrInvalid, abbreviate(c.Node), abbreviate(r.Node.Node))
 		}
 		if err != nil {
-			return fmt.Errorf("register check %q: %w", clip(c.CheckID), err)
+			return fmt.Errorf("register check %q: %w", abbreviate(c.CheckID), err)
 		}
 	}
 	return nil
@@ -67,34 +67,34 @@ func (r Registration) Validate() error {
 
 func (n *Node) validate() error {
 	return cmp.Or(
-		name("name", n.Node),
-		optionalName("ID", n.ID),
-		text("address", n.Address, MaxName),
-		text("datacenter", n.Datacenter, MaxName),
-		pairs("tagged address", n.TaggedAddresses),
-		pairs("meta", n.Meta),
+		validateName("name", n.Node),
+		validateOptionalName("ID", n.ID),
+		validateLength("address", n.Address, MaxName),
+		validateLength("datacenter", n.Datacenter, MaxName),
+		validatePairs("tagged address", n.TaggedAddresses),
+		validatePairs("meta", n.Meta),
 	)
 }
 
 func (s *Service) validate() error {
 	err := cmp.Or(
-		name("name", s.Service),
-		name("ID", s.ID),
-		text("kind", s.Kind, MaxName),
-		text("address", s.Address, MaxName),
-		number("port", s.Port),
-		number("passing weight", s.Weights.Passing),
-		number("warning weight", s.Weights.Warning),
-		pairs("meta", s.Meta),
-		atMost("tags", len(s.Tags), MaxTags),
-		atMost("tagged addresses", len(s.TaggedAddresses), MaxMeta),
+		validateName("name", s.Service),
+		validateName("ID", s.ID),
+		validateLength("kind", s.Kind, MaxName),
+		validateLength("address", s.Address, MaxName),
+		validateUint16("port", s.Port),
+		validateUint16("passing weight", s.Weights.Passing),
+		validateUint16("warning weight", s.Weights.Warning),
+		validatePairs("meta", s.Meta),
+		validateCount("tags", len(s.Tags), MaxTags),
+		validateCount("tagged addresses", len(s.TaggedAddresses), MaxMeta),
 	)
 	for _, tag := range s.Tags {
-		err = cmp.Or(err, optionalName("tag", tag))
+		err = cmp.Or(err, validateOptionalName("tag", tag))
 	}
 	for _, k := range sortedKeys(s.TaggedAddresses) {
 		a := s.TaggedAddresses[k]
-		err = cmp.Or(err, name("tagged address", k), text("tagged address", a.Address, MaxName), number("tagged port", a.Port))
+		err = cmp.Or(err, validateName("tagged address", k), validateLength("tagged address", a.Address, MaxName), validateUint16("tagged port", a.Port))
 	}
 	if err == nil && s.Weights.Passing == 0 {
 		err = fmt.Errorf("%w: the passing weight is 0", ErrInvalid)
@@ -104,72 +104,74 @@ func (s *Service) validate() error {
 
 func (c *Check) validate() error {
 	err := cmp.Or(
-		name("ID", c.CheckID),
-		optionalName("name", c.Name),
-		optionalName("service ID", c.ServiceID),
-		text("notes", c.Notes, MaxText),
-		text("output", c.Output, MaxOutput),
-		text("type", c.Type, MaxName),
-		text("interval", c.Interval, MaxName),
-		text("timeout", c.Timeout, MaxName),
-		text("definition", c.Definition, MaxText),
+		validateName("ID", c.CheckID),
+		validateOptionalName("name", c.Name),
+		validateOptionalName("service ID", c.ServiceID),
+		validateLength("notes", c.Notes, MaxText),
+		validateLength("output", c.Output, MaxOutput),
+		validateLength("type", c.Type, MaxName),
+		validateLength("interval", c.Interval, MaxName),
+		validateLength("timeout", c.Timeout, MaxName),
+		validateLength("definition", c.Definition, MaxText),
 	)
 	if err == nil && c.Status != Passing && c.Status != Warning && c.Status != Critical {
-		err = fmt.Errorf("%w: status %q is not %s, %s or %s", ErrInvalid, clip(c.Status), Passing, Warning, Critical)
+		err = fmt.Errorf("%w: status %q is not %s, %s or %s", ErrInvalid, abbreviate(c.Status), Passing, Warning, Critical)
 	}
 	return err
 }
 
-// name checks a name or an ID. Names are used in keys, URLs and DNS questions,
+// validateName checks a name or an ID. Names are used in keys, URLs and DNS questions,
 // and are shown on terminals, so they must not contain control characters.
-func name(what, s string) error {
+func validateName(field, s string) error {
 	if s == "" {
-		return fmt.Errorf("%w: %s is empty", ErrInvalid, what)
+		return fmt.Errorf("%w: %s is empty", ErrInvalid, field)
 	}
-	return optionalName(what, s)
+	return validateOptionalName(field, s)
 }
 
-func optionalName(what, s string) error {
+func validateOptionalName(field, s string) error {
 	switch {
 	case !utf8.ValidString(s):
-		return fmt.Errorf("%w: %s %q is not UTF-8", ErrInvalid, what, clip(s))
+		return fmt.Errorf("%w: %s %q is not UTF-8", ErrInvalid, field, abbreviate(s))
 	case strings.ContainsFunc(s, unicode.IsControl):
-		return fmt.Errorf("%w: %s %q has a control character", ErrInvalid, what, clip(s))
+		return fmt.Errorf("%w: %s %q has a control character", ErrInvalid, field, abbreviate(s))
 	}
-	return text(what, s, MaxName)
+	return validateLength(field, s, MaxName)
 }
 
-// text checks the length of a field whose content does not matter.
-func text(what, s string, limit int) error { return atMost("bytes of "+what, len(s), limit) }
+// validateLength checks the length of a field whose content does not matter.
+func validateLength(field, s string, limit int) error {
+	return validateCount("bytes of "+field, len(s), limit)
+}
 
-func atMost(what string, n, limit int) error {
+func validateCount(noun string, n, limit int) error {
 	if n > limit {
-		return fmt.Errorf("%w: %d %s, at most %d", ErrInvalid, n, what, limit)
+		return fmt.Errorf("%w: %d %s, at most %d", ErrInvalid, n, noun, limit)
 	}
 	return nil
 }
 
-// number checks a port or a weight. DNS has 16 bits for both.
-func number(what string, n int) error {
+// validateUint16 checks a port or a weight. DNS has 16 bits for both.
+func validateUint16(field string, n int) error {
 	if n < 0 || n > 65535 {
-		return fmt.Errorf("%w: %s %d is not in 0..65535", ErrInvalid, what, n)
+		return fmt.Errorf("%w: %s %d is not in 0..65535", ErrInvalid, field, n)
 	}
 	return nil
 }
 
-func pairs(what string, m map[string]string) error {
-	err := atMost(what+" pairs", len(m), MaxMeta)
+func validatePairs(field string, m map[string]string) error {
+	err := validateCount(field+" pairs", len(m), MaxMeta)
 	for _, k := range sortedKeys(m) {
-		err = cmp.Or(err, name(what+" key", k), text(what+" value", m[k], MaxText))
+		err = cmp.Or(err, validateName(field+" key", k), validateLength(field+" value", m[k], MaxText))
 	}
 	return err
 }
 
-// clip shortens a name for an error message.
-func clip(s string) string {
-	const most = 64
-	if len(s) <= most {
+// abbreviate shortens a name for an error message.
+func abbreviate(s string) string {
+	const maxLen = 64
+	if len(s) <= maxLen {
 		return s
 	}
-	return s[:most] + "..."
+	return s[:maxLen] + "..."
 }

@@ -14,8 +14,8 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// catalogOf returns a source for dc2 that has the node and its services.
-func catalogOf(t *testing.T, regs ...catalog.Registration) Source {
+// sourceWith returns a source for dc2 that has the node and its services.
+func sourceWith(t *testing.T, regs ...catalog.Registration) Source {
 	txn := catalog.New().Txn()
 	for i, r := range regs {
 		if err := txn.Apply(uint64(i+1), catalog.Command{Op: catalog.OpRegister, Registration: r}); err != nil {
@@ -26,62 +26,62 @@ func catalogOf(t *testing.T, regs ...catalog.Registration) Source {
 	return SnapshotSource(func() *catalog.State { return state }, "dc2")
 }
 
-// viewer asks about dc2 from a datacenter.
-type viewer struct {
+// dcClient asks about dc2 from a datacenter.
+type dcClient struct {
 	t         *testing.T
 	src       Source
 	dc        string
 	translate bool
 }
 
-func (v viewer) ask(name string, qtype uint16) *dns.Msg {
+func (c dcClient) query(name string, qtype uint16) *dns.Msg {
 	cfg := DefaultConfig()
-	cfg.Datacenter, cfg.Instances.TranslateWAN = v.dc, v.translate
-	return reply(v.t, cfg, v.src, question(name, qtype))
+	cfg.Datacenter, cfg.Instances.TranslateWAN = c.dc, c.translate
+	return mustReply(c.t, cfg, c.src, newQuery(name, qtype))
 }
 
-func (v viewer) ips(name string) []string {
-	return append(answerData(v.ask(name, dns.TypeA)), answerData(v.ask(name, dns.TypeAAAA))...)
+func (c dcClient) ips(name string) []string {
+	return append(answerData(c.query(name, dns.TypeA)), answerData(c.query(name, dns.TypeAAAA))...)
 }
 
 // endpoints returns the addresses and ports that SRV gives for web, and fails
 // unless all other record types agree.
-func (v viewer) endpoints(what string) (found []string) {
+func (c dcClient) endpoints(desc string) (found []string) {
 	const web = "web.service.dc2.consul."
-	r := v.ask(web, dns.TypeSRV)
+	r := c.query(web, dns.TypeSRV)
 	var all []string
 	for _, rr := range r.Answer {
 		srv := rr.(*dns.SRV)
 		glue := answerData(&dns.Msg{Answer: slices.DeleteFunc(slices.Clone(r.Extra), func(rr dns.RR) bool { return rr.Header().Name != srv.Target })})
-		if ips := v.ips(srv.Target); !slices.Equal(ips, glue) {
-			v.t.Errorf("%s: %s resolves to %v, but the additional records are %v", what, srv.Target, ips, glue)
+		if ips := c.ips(srv.Target); !slices.Equal(ips, glue) {
+			c.t.Errorf("%s: %s resolves to %v, but the additional records are %v", desc, srv.Target, ips, glue)
 		}
 		for _, ip := range glue {
 			all, found = append(all, ip), append(found, netip.AddrPortFrom(netip.MustParseAddr(ip), srv.Port).String())
 		}
 	}
-	if ips := v.ips(web); len(ips) == 0 || !slices.Equal(ips, all) {
-		v.t.Errorf("%s: A and AAAA give %v, SRV gives %v", what, ips, all)
+	if ips := c.ips(web); len(ips) == 0 || !slices.Equal(ips, all) {
+		c.t.Errorf("%s: A and AAAA give %v, SRV gives %v", desc, ips, all)
 	}
 	for _, ip := range all {
 		reverse, _ := dns.ReverseAddr(ip)
-		if names := answerData(viewer{v.t, v.src, "dc2", false}.ask(reverse, dns.TypePTR)); len(names) != 1 || !slices.Contains(v.ips(names[0]), ip) {
-			v.t.Errorf("%s: the PTR of %s is %v, which does not lead back", what, ip, names)
+		if names := answerData(dcClient{c.t, c.src, "dc2", false}.query(reverse, dns.TypePTR)); len(names) != 1 || !slices.Contains(c.ips(names[0]), ip) {
+			c.t.Errorf("%s: the PTR of %s is %v, which does not lead back", desc, ip, names)
 		}
 	}
 	return found
 }
 
-// tagsOf returns the subset of all tags that the bits of set select.
-func tagsOf(set, owner int) map[string]catalog.ServiceAddress {
+// taggedAddresses returns the subset of all tags that the bits of set select.
+func taggedAddresses(set, owner int) map[string]catalog.ServiceAddress {
 	tags := map[string]catalog.ServiceAddress{}
 	for i, tag := range []string{"lan", "lan_ipv4", "lan_ipv6", "wan", "wan_ipv4", "wan_ipv6"} {
-		form := "10.%d.1.%d"
+		format := "10.%d.1.%d"
 		if strings.HasSuffix(tag, "6") || tag == "wan" && set&64 != 0 {
-			form = "fd0%d::1:%d"
+			format = "fd0%d::1:%d"
 		}
 		if set&(1<<i) != 0 {
-			tags[tag] = catalog.ServiceAddress{Address: fmt.Sprintf(form, owner, i+1), Port: 8000 + i}
+			tags[tag] = catalog.ServiceAddress{Address: fmt.Sprintf(format, owner, i+1), Port: 8000 + i}
 		}
 	}
 	return tags
@@ -90,52 +90,52 @@ func tagsOf(set, owner int) map[string]catalog.ServiceAddress {
 func TestAllRecordTypesAgreeForEveryTaggedAddress(t *testing.T) {
 	testdepth.SkipIfShort(t, "it tries 1,536 combinations of addresses")
 	for set := range 128 {
-		for _, own := range []string{"", "10.2.0.1", "fd02::1"} {
+		for _, serviceAddr := range []string{"", "10.2.0.1", "fd02::1"} {
 			for _, sets := range [][2]int{{set, 0}, {0, set}, {set, set}, {63, set}} {
 				node := catalog.Node{Node: "n1", Address: "10.1.0.1", TaggedAddresses: map[string]string{}}
-				for tag, a := range tagsOf(sets[0], 1) {
+				for tag, a := range taggedAddresses(sets[0], 1) {
 					node.TaggedAddresses[tag] = a.Address
 				}
-				s := &catalog.Service{Service: "web", Address: own, Port: 80, TaggedAddresses: tagsOf(sets[1], 2)}
-				src, what := catalogOf(t, catalog.Registration{Node: node, Service: s}), fmt.Sprint(node, *s)
-				local := viewer{t, src, "dc2", true}.endpoints(what)
-				if far := (viewer{t, src, "dc1", false}).endpoints(what); !slices.Equal(far, local) {
-					t.Errorf("%s: %v without translation, but %v locally", what, far, local)
+				s := &catalog.Service{Service: "web", Address: serviceAddr, Port: 80, TaggedAddresses: taggedAddresses(sets[1], 2)}
+				src, desc := sourceWith(t, catalog.Registration{Node: node, Service: s}), fmt.Sprint(node, *s)
+				local := dcClient{t, src, "dc2", true}.endpoints(desc)
+				if remote := (dcClient{t, src, "dc1", false}).endpoints(desc); !slices.Equal(remote, local) {
+					t.Errorf("%s: %v without translation, but %v locally", desc, remote, local)
 				}
-				far := viewer{t, src, "dc1", true}.endpoints(what)
-				http := address.OfService(own, 80, s.TaggedAddresses, true).Main
-				if http.Address != "" && !slices.Contains(far, netip.AddrPortFrom(netip.MustParseAddr(http.Address), uint16(http.Port)).String()) {
-					t.Errorf("%s: HTTP gives %v, DNS gives %v", what, http, far)
+				remote := dcClient{t, src, "dc1", true}.endpoints(desc)
+				http := address.OfService(serviceAddr, 80, s.TaggedAddresses, true).Main
+				if http.Address != "" && !slices.Contains(remote, netip.AddrPortFrom(netip.MustParseAddr(http.Address), uint16(http.Port)).String()) {
+					t.Errorf("%s: HTTP gives %v, DNS gives %v", desc, http, remote)
 				}
 			}
 		}
 	}
 }
 
-func TestOtherDatacentersGetTheWANAddress(t *testing.T) {
+func TestOtherDatacentersGetWANAddress(t *testing.T) {
 	type tags = map[string]catalog.ServiceAddress
-	own := catalog.ServiceAddress{Address: "10.7.0.5", Port: 80} // releases copy it into wan_ipv4
+	serviceAddr := catalog.ServiceAddress{Address: "10.7.0.5", Port: 80} // releases copy it into wan_ipv4
 	for want, tagged := range map[string]tags{
-		"198.51.100.5:443":               {"wan_ipv4": own, "wan": {Address: "198.51.100.5", Port: 443}},
-		"[2001:db8::5]:80":               {"wan_ipv4": own, "wan": {Address: "2001:db8::5"}},
-		"10.7.0.5:443":                   {"wan_ipv4": own, "wan": {Port: 443}},
+		"198.51.100.5:443":               {"wan_ipv4": serviceAddr, "wan": {Address: "198.51.100.5", Port: 443}},
+		"[2001:db8::5]:80":               {"wan_ipv4": serviceAddr, "wan": {Address: "2001:db8::5"}},
+		"10.7.0.5:443":                   {"wan_ipv4": serviceAddr, "wan": {Port: 443}},
 		"198.51.100.6:444":               {"wan_ipv4": {Address: "198.51.100.6", Port: 444}},
 		"198.51.100.7:443":               {"wan_ipv4": {Address: "198.51.100.7"}, "wan": {Address: "198.51.100.5", Port: 443}},
-		"10.7.0.5:80 [fd00::5]:81":       {"wan_ipv4": own, "lan_ipv6": {Address: "fd00::5", Port: 81}},
+		"10.7.0.5:80 [fd00::5]:81":       {"wan_ipv4": serviceAddr, "lan_ipv6": {Address: "fd00::5", Port: 81}},
 		"198.51.100.5:80":                {"wan": {Address: "198.51.100.5"}, "lan_ipv6": {Address: "fd00::5"}},
 		"10.7.0.5:80 [2001:db8::5]:8443": {"wan_ipv6": {Address: "2001:db8::5", Port: 8443}},
 	} {
-		src := catalogOf(t, catalog.Registration{
+		src := sourceWith(t, catalog.Registration{
 			Node:    catalog.Node{Node: "n1", Address: "10.1.0.1"},
-			Service: &catalog.Service{Service: "web", Address: own.Address, Port: own.Port, TaggedAddresses: tagged},
+			Service: &catalog.Service{Service: "web", Address: serviceAddr.Address, Port: serviceAddr.Port, TaggedAddresses: tagged},
 		})
-		if got := strings.Join(viewer{t, src, "dc1", true}.endpoints(want), " "); got != want {
+		if got := strings.Join(dcClient{t, src, "dc1", true}.endpoints(want), " "); got != want {
 			t.Errorf("%v: got %s, want %s", tagged, got, want)
 		}
 	}
 }
 
-func TestPTRPrefersLANAddressesAndForgetsOldOnes(t *testing.T) {
+func TestPTRPrefersLANAddressesAndDropsReplacedOnes(t *testing.T) {
 	node := func(name, lan, wan string) catalog.Registration {
 		return catalog.Registration{Node: catalog.Node{Node: name, Address: lan, TaggedAddresses: map[string]string{"wan": wan}}}
 	}
@@ -146,14 +146,14 @@ func TestPTRPrefersLANAddressesAndForgetsOldOnes(t *testing.T) {
 		"gateway.node.dc2.consul.":                {n1, n2, node("gateway", shared, shared)},
 		"n2.node.dc2.consul.":                     {n1, n2, node("n1", "10.1.0.1", "198.51.100.6")},
 	} {
-		r := viewer{t, catalogOf(t, regs...), "dc2", false}.ask("5.100.51.198.in-addr.arpa.", dns.TypePTR)
+		r := dcClient{t, sourceWith(t, regs...), "dc2", false}.query("5.100.51.198.in-addr.arpa.", dns.TypePTR)
 		if got := strings.Join(answerData(r), " "); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
-func TestUDPSelectsTheTagIfAnInstanceHasIt(t *testing.T) {
+func TestUDPLabelSelectsTagIfAnyInstanceHasIt(t *testing.T) {
 	node := catalog.Node{Node: "n1", Address: "10.1.0.1"}
 	tcp := catalog.Registration{Node: node, Service: &catalog.Service{ID: "t", Service: "phone", Port: 1, Tags: []string{"tcp"}}}
 	udp := catalog.Registration{Node: node, Service: &catalog.Service{ID: "u", Service: "phone", Port: 2, Tags: []string{"UDP"}}}
@@ -162,7 +162,7 @@ func TestUDPSelectsTheTagIfAnInstanceHasIt(t *testing.T) {
 		"1 1 1 n1.node.dc2.consul.": {tcp}, "1 1 2 n1.node.dc2.consul.": {tcp, udp}, "": {tcp, udp, down},
 	} {
 		for _, name := range []string{"_phone._udp.service.consul.", "_phone._udp.consul."} {
-			r := viewer{t, catalogOf(t, regs...), "dc2", false}.ask(name, dns.TypeSRV)
+			r := dcClient{t, sourceWith(t, regs...), "dc2", false}.query(name, dns.TypeSRV)
 			if got := strings.Join(answerData(r), ", "); got != want {
 				t.Errorf("%s: got %q, want %q", name, got, want)
 			}

@@ -9,19 +9,19 @@ import (
 
 // These limits bound the cost of aliases for one question.
 const (
-	maxTrail = 3 // aliases in a row within our own zones
-	maxAsked = 3 // questions to recursors
+	maxAliasChain      = 3 // aliases in a row within our own zones
+	maxRecursorQueries = 3 // questions to recursors
 )
 
-// host answers for a host name from the catalog: with a CNAME, followed by the
+// aliasRecords answers for a host name from the catalog: with a CNAME, followed by the
 // addresses of that name.
-func (l *lookup) host(ctx context.Context, addr string, ttl uint32) []record {
+func (l *lookup) aliasRecords(ctx context.Context, addr string, ttl uint32) []record {
 	switch l.qtype {
 	case dns.TypeA, dns.TypeAAAA, dns.TypeANY, dns.TypeCNAME:
 	default:
 		return nil
 	}
-	target, ok := nameOf(addr)
+	target, ok := toFQDN(addr)
 	if !ok {
 		return nil
 	}
@@ -29,13 +29,13 @@ func (l *lookup) host(ctx context.Context, addr string, ttl uint32) []record {
 	if l.qtype == dns.TypeCNAME {
 		return []record{{answer: alias}}
 	}
-	return afterAliases(alias, l.follow(ctx, target))
+	return prependAliases(alias, l.followAlias(ctx, target))
 }
 
-// afterAliases puts the aliases before the first of the records to which they
+// prependAliases puts the aliases before the first of the records to which they
 // lead. The other records stay separate, so that a reply can be cut between
 // them.
-func afterAliases(aliases []dns.RR, found []record) []record {
+func prependAliases(aliases []dns.RR, found []record) []record {
 	if len(found) == 0 && len(aliases) > 0 {
 		return []record{{answer: aliases}}
 	}
@@ -45,51 +45,51 @@ func afterAliases(aliases []dns.RR, found []record) []record {
 	return found
 }
 
-// nameOf returns a host name with its final dot, if DNS can express it. A
+// toFQDN returns a host name with its final dot, if DNS can express it. A
 // backslash at the end of the name would escape that dot.
-func nameOf(addr string) (string, bool) {
+func toFQDN(addr string) (string, bool) {
 	name := dns.Fqdn(addr)
 	_, ok := dns.IsDomainName(name)
 	return name, ok && dns.IsFqdn(name) && name != "."
 }
 
-// follow returns the addresses of name. It returns nil if they cannot be found
+// followAlias returns the addresses of name. It returns nil if they cannot be found
 // now; the client gets the name and can ask for it.
-func (l *lookup) follow(ctx context.Context, name string) []record {
+func (l *lookup) followAlias(ctx context.Context, name string) []record {
 	next := *l
-	next.inOrder = false
-	next.owner, next.trail = name, append(slices.Clone(l.trail), dns.CanonicalName(l.owner))
-	if len(next.trail) > maxTrail || slices.Contains(next.trail, dns.CanonicalName(name)) {
+	next.sorted = false
+	next.owner, next.aliasChain = name, append(slices.Clone(l.aliasChain), dns.CanonicalName(l.owner))
+	if len(next.aliasChain) > maxAliasChain || slices.Contains(next.aliasChain, dns.CanonicalName(name)) {
 		return nil
 	}
 	if next.qtype != dns.TypeAAAA {
 		next.qtype = dns.TypeA
 	}
 	if next.zone = l.h.zoneOf(dns.CanonicalName(name)); next.zone == "" {
-		return next.ask(ctx)
+		return next.queryRecursors(ctx)
 	}
 	found, err := next.find(ctx)
 	if err != nil {
 		return nil
 	}
-	l.cut.answers = min(l.cut.answers, next.cut.answers) // next has looked for no more than that
+	l.limits.answers = min(l.limits.answers, next.limits.answers) // next has looked for no more than that
 	return found
 }
 
-// ask asks the recursors about an alias outside of our zones. If the reply is
+// queryRecursors asks the recursors about an alias outside of our zones. If the reply is
 // truncated, it asks again over TCP (RFC 2181, 9), because the client must get
 // all addresses.
-func (l *lookup) ask(ctx context.Context) []record {
-	if *l.asked >= maxAsked {
+func (l *lookup) queryRecursors(ctx context.Context) []record {
+	if *l.recursorQueries >= maxRecursorQueries {
 		return nil
 	}
-	*l.asked++
-	q := new(dns.Msg).SetQuestion(dns.Fqdn(l.owner), l.qtype).SetEdns0(uint16(usualUDP), false)
+	*l.recursorQueries++
+	q := new(dns.Msg).SetQuestion(dns.Fqdn(l.owner), l.qtype).SetEdns0(uint16(udpReceiveSize), false)
 	q.Id = uint16(l.rng.Uint32())
-	r := l.h.exchange(ctx, l.rng, q, l.over)
-	if r != nil && r.Truncated && l.over == UDP {
-		if whole := l.h.exchange(ctx, l.rng, q, TCP); whole != nil {
-			r = whole
+	r := l.h.exchange(ctx, l.rng, q, l.transport)
+	if r != nil && r.Truncated && l.transport == UDP {
+		if full := l.h.exchange(ctx, l.rng, q, TCP); full != nil {
+			r = full
 		}
 	}
 	if r == nil || r.Rcode != dns.RcodeSuccess {
@@ -105,5 +105,5 @@ func (l *lookup) ask(ctx context.Context) []record {
 			found = append(found, record{answer: []dns.RR{rr}})
 		}
 	}
-	return afterAliases(aliases, found)
+	return prependAliases(aliases, found)
 }

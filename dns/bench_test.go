@@ -16,7 +16,7 @@ import (
 // with BenchmarkBare, which makes the same records without a catalog.
 func BenchmarkReply(b *testing.B) {
 	for _, instances := range []int{3, 100, 1000} {
-		src := newMemory()
+		src := newMemorySource()
 		d := src.dcs["dc1"]
 		for i := range instances {
 			d.instances = append(d.instances, catalog.Instance{
@@ -26,43 +26,43 @@ func BenchmarkReply(b *testing.B) {
 				Checks:  []*catalog.Check{{Status: catalog.Passing}, {Status: catalog.Passing}},
 			})
 		}
-		h, err := NewHandler(DefaultConfig(), &ready{Source: src, instances: d.instances})
+		h, err := NewHandler(DefaultConfig(), &fixedSource{Source: src, instances: d.instances})
 		if err != nil {
 			b.Fatal(err)
 		}
 		for _, qtype := range []uint16{dns.TypeA, dns.TypeSRV} {
-			old := new(dns.Msg).SetQuestion("web.service.consul.", qtype)
-			today := old.Copy().SetEdns0(1232, false)
+			plain := new(dns.Msg).SetQuestion("web.service.consul.", qtype)
+			edns := plain.Copy().SetEdns0(1232, false)
 			name := fmt.Sprintf("%s/%d", dns.TypeToString[qtype], instances)
 			rng := rand.New(rand.NewPCG(1, 1))
 			b.Run(name, func(b *testing.B) {
-				benchmark(b, func() *dns.Msg { return h.Reply(context.Background(), rng, old, UDP) })
+				benchmarkReply(b, func() *dns.Msg { return h.Reply(context.Background(), rng, plain, UDP) })
 			})
 			b.Run(name+"/EDNS0", func(b *testing.B) {
-				benchmark(b, func() *dns.Msg { return h.Reply(context.Background(), rng, today, UDP) })
+				benchmarkReply(b, func() *dns.Msg { return h.Reply(context.Background(), rng, edns, UDP) })
 			})
 			b.Run(name+"/TCP", func(b *testing.B) {
-				benchmark(b, func() *dns.Msg { return h.Reply(context.Background(), rng, today, TCP) })
+				benchmarkReply(b, func() *dns.Msg { return h.Reply(context.Background(), rng, edns, TCP) })
 			})
 		}
 	}
 }
 
-// ready is a Source that always has the same answer ready.
-type ready struct {
+// fixedSource is a Source that always has the same answer ready.
+type fixedSource struct {
 	Source
 	instances []catalog.Instance
 }
 
-func (r *ready) Service(context.Context, string, string) ([]catalog.Instance, error) {
-	return r.instances, nil
+func (s *fixedSource) Service(context.Context, string, string) ([]catalog.Instance, error) {
+	return s.instances, nil
 }
 
 // BenchmarkBare measures what miekg/dns costs for such a reply.
 func BenchmarkBare(b *testing.B) {
 	b.Run("A", func(b *testing.B) {
 		q := new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA)
-		benchmark(b, func() *dns.Msg {
+		benchmarkReply(b, func() *dns.Msg {
 			r := new(dns.Msg).SetReply(q)
 			r.Compress = true
 			for i := range 3 {
@@ -74,7 +74,7 @@ func BenchmarkBare(b *testing.B) {
 	b.Run("SRV", func(b *testing.B) {
 		q := new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeSRV)
 		targets := []string{"n0.node.dc1.consul.", "n1.node.dc1.consul.", "n2.node.dc1.consul."}
-		benchmark(b, func() *dns.Msg {
+		benchmarkReply(b, func() *dns.Msg {
 			r := new(dns.Msg).SetReply(q)
 			r.Compress = true
 			for i, target := range targets {
@@ -86,7 +86,7 @@ func BenchmarkBare(b *testing.B) {
 	})
 }
 
-func benchmark(b *testing.B, reply func() *dns.Msg) {
+func benchmarkReply(b *testing.B, reply func() *dns.Msg) {
 	b.ReportAllocs()
 	buf := make([]byte, 512)
 	for b.Loop() {

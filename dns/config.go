@@ -88,7 +88,7 @@ type Recursion struct {
 
 // An Exchange sends one question to one server ("host:port") and waits for the
 // reply. It must have its own timeout.
-type Exchange func(ctx context.Context, q *dns.Msg, over Transport, server string) (*dns.Msg, error)
+type Exchange func(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error)
 
 // DefaultConfig returns Consul's defaults, except that UDP.OfferTCP is on.
 func DefaultConfig() Config {
@@ -106,11 +106,11 @@ func DefaultConfig() Config {
 // final dot) and with a port on every recursor.
 func (c Config) normalize() (Config, error) {
 	var err error
-	if c.Domain, err = zoneName("domain", c.Domain); err != nil {
+	if c.Domain, err = canonicalZone("domain", c.Domain); err != nil {
 		return c, err
 	}
 	if c.AltDomain != "" {
-		if c.AltDomain, err = zoneName("alt_domain", c.AltDomain); err != nil {
+		if c.AltDomain, err = canonicalZone("alt_domain", c.AltDomain); err != nil {
 			return c, err
 		}
 	}
@@ -139,7 +139,7 @@ func (c Config) normalize() (Config, error) {
 // datacenter of 63 letters: 32 digits, ".addr.", 63 letters and a dot.
 const maxZone = 128
 
-func zoneName(key, name string) (string, error) {
+func canonicalZone(key, name string) (string, error) {
 	zone := dns.CanonicalName(name)
 	// The root cannot be our zone: it would contain every name.
 	if _, ok := dns.IsDomainName(zone); !ok || zone == "." {

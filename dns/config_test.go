@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAnInvalidConfigIsRefused(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	for _, test := range []struct {
 		want   string
 		change func(*Config)
@@ -22,13 +22,13 @@ func TestAnInvalidConfigIsRefused(t *testing.T) {
 	} {
 		cfg := DefaultConfig()
 		test.change(&cfg)
-		if _, err := NewHandler(cfg, newMemory()); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := NewHandler(cfg, newMemorySource()); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("got error %v, want one with %q", err, test.want)
 		}
 	}
 }
 
-func TestRecursorsGetThePortOfDNS(t *testing.T) {
+func TestRecursorsDefaultToPort53(t *testing.T) {
 	got, err := withPorts([]string{"192.0.2.1", "192.0.2.1:5353", "2001:db8::1", "[2001:db8::1]:54", "resolver.example"})
 	want := "192.0.2.1:53 192.0.2.1:5353 [2001:db8::1]:53 [2001:db8::1]:54 resolver.example:53"
 	if err != nil || strings.Join(got, " ") != want {

@@ -10,6 +10,6 @@ import (
 // AnswerQuery executes the prepared query with that name, without failover.
 //
 // Deprecated: use [Snapshot.Query].
-func AnswerQuery(s *catalog.State, rng *rand.Rand, name string, who catalog.Asker) (*QueryAnswer, error) {
-	return (&Snapshot{State: func() *catalog.State { return s }}).Query(context.Background(), rng, "", name, who)
+func AnswerQuery(s *catalog.State, rng *rand.Rand, name string, client catalog.Asker) (*QueryAnswer, error) {
+	return (&Snapshot{State: func() *catalog.State { return s }}).Query(context.Background(), rng, "", name, client)
 }

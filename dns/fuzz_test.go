@@ -12,8 +12,8 @@ import (
 )
 
 // sampleSource holds one of everything that a question can find.
-func sampleSource() *memory {
-	src := newMemory()
+func sampleSource() *memorySource {
+	src := newMemorySource()
 	for i := range 20 {
 		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprint("10.0.0.", i), Meta: map[string]string{"rack": "r1"}}
 		src.addNode("dc1", node, "")
@@ -59,17 +59,17 @@ func FuzzReply(f *testing.F) {
 		if q.Unpack(packet) != nil {
 			return
 		}
-		over := UDP
+		transport := UDP
 		if tcp {
-			over = TCP
+			transport = TCP
 		}
 		rng := rand.New(rand.NewPCG(1, 1))
-		r := h.Reply(context.Background(), rng, q, over)
+		r := h.Reply(context.Background(), rng, q, transport)
 		if q.Response != (r == nil) {
 			t.Fatalf("reply to a reply, or none to a question: %v", r)
 		}
 		if r != nil {
-			checkReply(t, q, r, over)
+			checkReply(t, q, r, transport)
 		}
 	})
 }
@@ -82,7 +82,7 @@ func FuzzCatalog(f *testing.F) {
 	f.Add("..", "a..b", "x\x00y", " = ", "`", 65536, -1)
 	f.Add("n1", `a\`, `\0\`, "rack", "r1", 80, 1)
 	f.Fuzz(func(t *testing.T, node, nodeAddr, addr, key, value string, port, weight int) {
-		src := newMemory()
+		src := newMemorySource()
 		src.addNode("dc1", &catalog.Node{Node: "n1", Address: nodeAddr, Meta: map[string]string{key: value}}, "")
 		d := src.dcs["dc1"]
 		for _, name := range []string{"web", "consul"} {

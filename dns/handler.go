@@ -22,9 +22,9 @@ const (
 // These errors say why there is no answer. rcodeOf turns them into response
 // codes.
 var (
-	errNoName   = errors.New("no such name")
-	errNotOurs  = errors.New("not in our zones")
-	errNotKnown = errors.New("not known now")
+	errNoName           = errors.New("no such name")
+	errNotAuthoritative = errors.New("not in our zones")
+	errUnavailable      = errors.New("not known now")
 )
 
 // A Handler answers DNS questions from a Source. It keeps no state between
@@ -48,40 +48,40 @@ func NewHandler(cfg Config, src Source) (*Handler, error) {
 // allow. It returns nil if q is itself a reply; otherwise two servers could
 // answer each other forever. rng decides the order of the records. The reply
 // depends on nothing else but the Source and, for other zones, the Exchange.
-func (h *Handler) Reply(ctx context.Context, rng *rand.Rand, q *dns.Msg, over Transport) *dns.Msg {
-	return h.ReplyTo(ctx, rng, q, over, netip.Addr{})
+func (h *Handler) Reply(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport) *dns.Msg {
+	return h.ReplyTo(ctx, rng, q, transport, netip.Addr{})
 }
 
 // ReplyTo is Reply for a client with a known address, by which a prepared query
 // may sort instances. The zero Addr means that the address is not known.
-func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, over Transport, from netip.Addr) *dns.Msg {
+func (h *Handler) ReplyTo(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport, from netip.Addr) *dns.Msg {
 	if q.Response {
 		return nil
 	}
-	if rcode := refusal(q); rcode != dns.RcodeSuccess {
-		return h.empty(q, rcode)
+	if rcode := checkQuery(q); rcode != dns.RcodeSuccess {
+		return h.emptyReply(q, rcode)
 	}
-	l := h.newLookup(rng, q, over)
+	l := h.newLookup(rng, q, transport)
 	l.client = clientOf(q, from)
 	found, err := l.route(ctx)
 	switch {
-	case errors.Is(err, errNotOurs) && len(h.cfg.Recursion.Servers) > 0:
-		return h.recurse(ctx, rng, q, over)
-	case errors.Is(err, errNotOurs):
-		return h.empty(q, dns.RcodeRefused)
+	case errors.Is(err, errNotAuthoritative) && len(h.cfg.Recursion.Servers) > 0:
+		return h.recurse(ctx, rng, q, transport)
+	case errors.Is(err, errNotAuthoritative):
+		return h.emptyReply(q, dns.RcodeRefused)
 	}
-	r := h.empty(q, rcodeOf(err))
+	r := h.emptyReply(q, rcodeOf(err))
 	if r.Rcode == dns.RcodeServerFailure {
 		return r
 	}
 	r.Authoritative = true
-	echoSubnet(r, q, l.personal)
+	echoSubnet(r, q, l.clientSpecific)
 	if len(found) == 0 {
 		// A resolver caches a negative answer only with a SOA record (RFC 2308,
 		// 2.1 and 2.2).
 		r.Ns = []dns.RR{h.soa(cmp.Or(l.apexName, l.zone), l.zone)}
 	}
-	fill(r, found, l.cut)
+	fillReply(r, found, l.limits)
 	return r
 }
 
@@ -96,9 +96,9 @@ func rcodeOf(err error) int {
 	return dns.RcodeServerFailure
 }
 
-// refusal returns the response code for a question that we do not answer, and
+// checkQuery returns the response code for a question that we do not answer, and
 // success for all others.
-func refusal(q *dns.Msg) int {
+func checkQuery(q *dns.Msg) int {
 	switch {
 	case q.Opcode != dns.OpcodeQuery:
 		return dns.RcodeNotImplemented
@@ -114,30 +114,30 @@ func refusal(q *dns.Msg) int {
 	return dns.RcodeSuccess
 }
 
-// empty returns a reply to q that has only the question, and our EDNS0 record
+// emptyReply returns a reply to q that has only the question, and our EDNS0 record
 // if q has one.
-func (h *Handler) empty(q *dns.Msg, rcode int) *dns.Msg {
+func (h *Handler) emptyReply(q *dns.Msg, rcode int) *dns.Msg {
 	r := new(dns.Msg).SetRcode(q, rcode)
 	r.Compress = true
 	r.RecursionAvailable = len(h.cfg.Recursion.Servers) > 0
 	if opt := q.IsEdns0(); opt != nil {
-		r.SetEdns0(usualUDP, opt.Do())
+		r.SetEdns0(udpReceiveSize, opt.Do())
 	}
 	return r
 }
 
 // route finds the part that can answer the question: our zones, or the
-// addresses of our nodes. If there is none, it returns errNotOurs.
+// addresses of our nodes. If there is none, it returns errNotAuthoritative.
 func (l *lookup) route(ctx context.Context) ([]record, error) {
 	if l.zone != "" {
 		return l.find(ctx)
 	}
 	name := dns.CanonicalName(l.owner)
 	if ip, ok := parseReverse(name); ok {
-		return l.reverse(ctx, ip)
+		return l.reverseRecords(ctx, ip)
 	}
-	if isAboveAddresses(name) && len(l.h.cfg.Recursion.Servers) == 0 {
-		return l.aboveAddresses(), nil
+	if isPartialReverseName(name) && len(l.h.cfg.Recursion.Servers) == 0 {
+		return l.partialReverseRecords(), nil
 	}
-	return nil, errNotOurs
+	return nil, errNotAuthoritative
 }

@@ -11,13 +11,13 @@ import (
 // instances with a critical check, those with a warning if the configuration
 // says so, and those without the tag, if a tag is given.
 func (l *lookup) healthyInstances(all []catalog.Instance, tag string) []*catalog.Instance {
-	live := make([]*catalog.Instance, 0, len(all))
+	healthy := make([]*catalog.Instance, 0, len(all))
 	for i := range all {
-		in := &all[i]
-		if tag != "" && !hasTag(in, tag) {
+		inst := &all[i]
+		if tag != "" && !hasTag(inst, tag) {
 			continue
 		}
-		switch health(in) {
+		switch worstStatus(inst) {
 		case catalog.Passing:
 		case catalog.Warning:
 			if l.h.cfg.Instances.OnlyPassing {
@@ -26,21 +26,21 @@ func (l *lookup) healthyInstances(all []catalog.Instance, tag string) []*catalog
 		default:
 			continue
 		}
-		live = append(live, in)
+		healthy = append(healthy, inst)
 	}
-	return live
+	return healthy
 }
 
-func hasTag(in *catalog.Instance, tag string) bool {
-	return slices.ContainsFunc(in.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
+func hasTag(inst *catalog.Instance, tag string) bool {
+	return slices.ContainsFunc(inst.Service.Tags, func(t string) bool { return strings.EqualFold(t, tag) })
 }
 
-// health returns the worst status of an instance's checks. An unknown status
+// worstStatus returns the worst status of an instance's checks. An unknown status
 // counts as critical, because it is better to leave out a healthy instance than
 // to send clients to a broken one.
-func health(in *catalog.Instance) string {
+func worstStatus(inst *catalog.Instance) string {
 	worst := catalog.Passing
-	for _, c := range in.Checks {
+	for _, c := range inst.Checks {
 		switch c.Status {
 		case catalog.Passing:
 		case catalog.Warning:
@@ -54,13 +54,13 @@ func health(in *catalog.Instance) string {
 
 // weight returns the share of requests that the instance should get, which
 // depends on its health. An instance without weights has weight 1.
-func weight(in *catalog.Instance) uint16 {
-	w := in.Service.Weights
+func weight(inst *catalog.Instance) uint16 {
+	w := inst.Service.Weights
 	if w == (catalog.Weights{}) {
 		w = catalog.Weights{Passing: 1, Warning: 1}
 	}
 	share := w.Passing
-	if health(in) == catalog.Warning {
+	if worstStatus(inst) == catalog.Warning {
 		share = w.Warning
 	}
 	return uint16(min(max(share, 0), 1<<16-1))

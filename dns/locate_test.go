@@ -37,7 +37,7 @@ func (oneService) Service(_ context.Context, _, name string) ([]catalog.Instance
 	return nil, nil
 }
 
-func TestLocateDistinguishesNoneFromUnknown(t *testing.T) {
+func TestLocateDistinguishesMissingServiceFromFailure(t *testing.T) {
 	h, err := NewHandler(DefaultConfig(), oneService{})
 	if err != nil {
 		t.Fatal(err)

@@ -19,39 +19,39 @@ const maxNameServers = 3
 
 // A lookup is the work on one question.
 type lookup struct {
-	h        *Handler
-	rng      *rand.Rand
-	over     Transport
-	cut      cut
-	owner    string // the name in the question, as the client wrote it
-	qtype    uint16
-	zone     string   // the zone of owner, which is also the zone of the names in the answer
-	apexName string   // owner of the SOA record; "" means zone
-	trail    []string // canonical names of the aliases that led here
-	asked    *int     // number of questions to recursors so far
+	h               *Handler
+	rng             *rand.Rand
+	transport       Transport
+	limits          replyLimits
+	owner           string // the name in the question, as the client wrote it
+	qtype           uint16
+	zone            string   // the zone of owner, which is also the zone of the names in the answer
+	apexName        string   // owner of the SOA record; "" means zone
+	aliasChain      []string // canonical names of the aliases that led here
+	recursorQueries *int     // number of questions to recursors so far
 
-	client   netip.Addr // the zero Addr if it is not known
-	personal bool       // whether the answer may depend on client
-	inOrder  bool       // whether the instances are already in the right order
-	outside  bool       // whether addresses for other datacenters are wanted
+	client         netip.Addr // the zero Addr if it is not known
+	clientSpecific bool       // whether the answer may depend on client
+	sorted         bool       // whether the instances are already in the right order
+	useWAN         bool       // whether addresses for other datacenters are wanted
 }
 
-func (h *Handler) newLookup(rng *rand.Rand, q *dns.Msg, over Transport) *lookup {
+func (h *Handler) newLookup(rng *rand.Rand, q *dns.Msg, transport Transport) *lookup {
 	return &lookup{
-		h:     h,
-		rng:   rng,
-		over:  over,
-		cut:   h.cutFor(q, over),
-		owner: q.Question[0].Name,
-		qtype: q.Question[0].Qtype,
-		zone:  h.zoneOf(dns.CanonicalName(q.Question[0].Name)),
-		asked: new(int),
+		h:               h,
+		rng:             rng,
+		transport:       transport,
+		limits:          h.limitsFor(q, transport),
+		owner:           q.Question[0].Name,
+		qtype:           q.Question[0].Qtype,
+		zone:            h.zoneOf(dns.CanonicalName(q.Question[0].Name)),
+		recursorQueries: new(int),
 	}
 }
 
-// room returns how many records to look for: one more than can be sent, which
+// recordsNeeded returns how many records to look for: one more than can be sent, which
 // shows that there are more.
-func (l *lookup) room() int { return l.cut.answers + 1 }
+func (l *lookup) recordsNeeded() int { return l.limits.answers + 1 }
 
 // find answers a question about our own zone.
 func (l *lookup) find(ctx context.Context) ([]record, error) {
@@ -61,34 +61,34 @@ func (l *lookup) find(ctx context.Context) ([]record, error) {
 	if dc == "" {
 		dc = l.h.cfg.Datacenter
 	}
-	l.about(dc)
+	l.setDatacenter(dc)
 	switch t.kind {
-	case apex:
-		return l.apex(ctx)
-	case parent:
-		return nil, l.knownDatacenter(ctx, dc)
-	case servers:
-		return l.service(ctx, dc, target{name: catalog.ServersService})
-	case nodeName:
-		return l.node(ctx, dc, t.name)
-	case service:
-		return l.service(ctx, dc, t)
-	case hexAddr:
+	case kindApex:
+		return l.apexRecords(ctx)
+	case kindParent:
+		return nil, l.checkDatacenter(ctx, dc)
+	case kindNameServers:
+		return l.serviceRecords(ctx, dc, target{name: catalog.ServersService})
+	case kindNode:
+		return l.nodeRecords(ctx, dc, t.name)
+	case kindService:
+		return l.serviceRecords(ctx, dc, t)
+	case kindHexAddr:
 		return l.ip(t.ip, seconds(l.h.cfg.TTL.Node)), nil
-	case query:
-		l.personal = true
-		return l.query(ctx, dc, t.name)
+	case kindQuery:
+		l.clientSpecific = true
+		return l.preparedQueryRecords(ctx, dc, t.name)
 	}
 	return nil, errNoName
 }
 
-// about notes which datacenter the records are from.
-func (l *lookup) about(dc string) {
-	l.outside = l.h.cfg.Instances.TranslateWAN && !strings.EqualFold(dc, l.h.cfg.Datacenter)
+// setDatacenter notes which datacenter the records are from.
+func (l *lookup) setDatacenter(dc string) {
+	l.useWAN = l.h.cfg.Instances.TranslateWAN && !strings.EqualFold(dc, l.h.cfg.Datacenter)
 }
 
-// knownDatacenter returns errNoName if there is no such datacenter.
-func (l *lookup) knownDatacenter(ctx context.Context, dc string) error {
+// checkDatacenter returns errNoName if there is no such datacenter.
+func (l *lookup) checkDatacenter(ctx context.Context, dc string) error {
 	if dc == l.h.cfg.Datacenter {
 		return nil
 	}
@@ -99,8 +99,8 @@ func (l *lookup) knownDatacenter(ctx context.Context, dc string) error {
 	return err
 }
 
-// apex answers for the zone itself.
-func (l *lookup) apex(ctx context.Context) ([]record, error) {
+// apexRecords answers for the zone itself.
+func (l *lookup) apexRecords(ctx context.Context) ([]record, error) {
 	var found []record
 	if l.qtype == dns.TypeSOA || l.qtype == dns.TypeANY {
 		found = append(found, record{answer: []dns.RR{l.h.soa(l.owner, l.zone)}})
@@ -121,18 +121,18 @@ func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 		return nil, err
 	}
 	var found []record
-	for in := range l.shuffled(l.healthyInstances(instances, "")) {
-		ips := ipsOf(l.nodeAddresses(in.Node))
+	for inst := range l.shuffled(l.healthyInstances(instances, "")) {
+		ips := ipsOf(l.nodeAddresses(inst.Node))
 		first := cmp.Or(ips[0], ips[1])
 		if !first.IsValid() || len(found) == maxNameServers {
 			continue
 		}
-		name, ok := hostFQDN(in.Node.Node, "node", dc, l.zone)
+		name, ok := hostFQDN(inst.Node.Node, "node", dc, l.zone)
 		if !ok {
 			name, ips = addrFQDN(first, dc, l.zone), [2]netip.Addr{first}
 		}
 		rr := &dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}
-		found = append(found, record{answer: []dns.RR{rr}, addrs: l.targetAddrs(ctx, place{target: name, ips: ips}, ttl)})
+		found = append(found, record{answer: []dns.RR{rr}, addrs: l.targetAddrs(ctx, endpoint{target: name, ips: ips}, ttl)})
 	}
 	if name, ok := hostFQDN(l.h.cfg.NodeName, "node", dc, l.zone); ok && len(found) == 0 {
 		rr := &dns.NS{Hdr: header(l.owner, dns.TypeNS, ttl), Ns: name}
@@ -141,9 +141,9 @@ func (l *lookup) nameServers(ctx context.Context) ([]record, error) {
 	return found, nil
 }
 
-// node answers for a node. Its health does not matter: a client that asks for a
+// nodeRecords answers for a node. Its health does not matter: a client that asks for a
 // machine by name wants that machine.
-func (l *lookup) node(ctx context.Context, dc, name string) ([]record, error) {
+func (l *lookup) nodeRecords(ctx context.Context, dc, name string) ([]record, error) {
 	n, err := l.h.src.Node(ctx, dc, name)
 	if err != nil {
 		return nil, err
@@ -153,14 +153,14 @@ func (l *lookup) node(ctx context.Context, dc, name string) ([]record, error) {
 	}
 	ttl := seconds(l.h.cfg.TTL.Node)
 	var found []record
-	at := l.nodeAddresses(n)
-	for _, ip := range at.IPs {
+	addrs := l.nodeAddresses(n)
+	for _, ip := range addrs.IPs {
 		if ip.IsValid() {
 			found = append(found, l.ip(ip.Addr(), ttl)...)
 		}
 	}
-	if !at.HasIP() {
-		found = l.host(ctx, at.Main.Address, ttl)
+	if !addrs.HasIP() {
+		found = l.aliasRecords(ctx, addrs.Main.Address, ttl)
 	}
 	switch {
 	case l.qtype == dns.TypeTXT || l.qtype == dns.TypeANY:
@@ -168,24 +168,24 @@ func (l *lookup) node(ctx context.Context, dc, name string) ([]record, error) {
 			found = append(found, record{answer: []dns.RR{rr}})
 		}
 	case len(found) > 0:
-		found[len(found)-1].meta = l.metaOf(l.owner, n, ttl)
+		found[len(found)-1].meta = l.metaFunc(l.owner, n, ttl)
 	}
 	return found, nil
 }
 
-// metaOf returns the function that makes the additional records with a node's
+// metaFunc returns the function that makes the additional records with a node's
 // metadata, or nil if there is none.
-func (l *lookup) metaOf(owner string, n *catalog.Node, ttl uint32) func() []dns.RR {
+func (l *lookup) metaFunc(owner string, n *catalog.Node, ttl uint32) func() []dns.RR {
 	if !l.h.cfg.Instances.NodeMetaTXT || len(n.Meta) == 0 {
 		return nil
 	}
 	return func() []dns.RR { return metaRRs(owner, n, ttl) }
 }
 
-// reverse answers with the names of the nodes that have the address (RFC 1035,
+// reverseRecords answers with the names of the nodes that have the address (RFC 1035,
 // 3.5), or of the services if no node has it. The Source has an index for
 // addresses; Consul searched all nodes (issue 10577).
-func (l *lookup) reverse(ctx context.Context, ip netip.Addr) ([]record, error) {
+func (l *lookup) reverseRecords(ctx context.Context, ip netip.Addr) ([]record, error) {
 	l.zone = l.h.cfg.Domain
 	parent, _ := dns.NextLabel(l.owner, 0)
 	l.apexName = l.owner[parent:]
@@ -194,9 +194,9 @@ func (l *lookup) reverse(ctx context.Context, ip netip.Addr) ([]record, error) {
 	if err != nil {
 		return nil, err
 	}
-	names := ownNames(holders, dc, l.zone, ip)
+	names := ptrTargets(holders, dc, l.zone, ip)
 	if len(names) == 0 && len(l.h.cfg.Recursion.Servers) > 0 {
-		return nil, errNotOurs
+		return nil, errNotAuthoritative
 	}
 	if len(names) == 0 {
 		return nil, errNoName
@@ -205,19 +205,19 @@ func (l *lookup) reverse(ctx context.Context, ip netip.Addr) ([]record, error) {
 		return nil, nil
 	}
 	var found []record
-	for _, name := range names[:min(len(names), l.room())] {
+	for _, name := range names[:min(len(names), l.recordsNeeded())] {
 		ptr := &dns.PTR{Hdr: header(l.owner, dns.TypePTR, seconds(l.h.cfg.TTL.Node)), Ptr: name}
 		found = append(found, record{answer: []dns.RR{ptr}})
 	}
 	return found, nil
 }
 
-// aboveAddresses answers for a name that has only the first part of an address,
+// partialReverseRecords answers for a name that has only the first part of an address,
 // such as 10.in-addr.arpa. Our addresses may be below it, so it exists (RFC
 // 8020). A resolver that sends us such questions treats one of these names as
 // our zone, but does not say which. So we answer for each of them as a zone of
 // its own, which makes every negative answer valid (RFC 2308, 3).
-func (l *lookup) aboveAddresses() []record {
+func (l *lookup) partialReverseRecords() []record {
 	l.zone, l.apexName = l.h.cfg.Domain, l.owner
 	if l.qtype == dns.TypeSOA || l.qtype == dns.TypeANY {
 		return []record{{answer: []dns.RR{l.h.soa(l.owner, l.zone)}}}
@@ -225,10 +225,10 @@ func (l *lookup) aboveAddresses() []record {
 	return nil
 }
 
-// ownNames returns the DNS names of the nodes with an address, or of the
+// ptrTargets returns the DNS names of the nodes with an address, or of the
 // services if there are no nodes. It leaves out a service whose name DNS cannot
 // express.
-func ownNames(h Holders, dc, zone string, ip netip.Addr) (names []string) {
+func ptrTargets(h Holders, dc, zone string, ip netip.Addr) (names []string) {
 	for _, n := range h.Nodes {
 		names = append(names, nodeFQDN(n.Node, dc, zone, ip))
 	}
@@ -247,14 +247,14 @@ func ownNames(h Holders, dc, zone string, ip netip.Addr) (names []string) {
 // order. It shuffles only as far as the caller reads (Fisher and Yates from the
 // front), because an answer over UDP may need only four of a thousand
 // instances.
-func (l *lookup) shuffled(in []*catalog.Instance) iter.Seq[*catalog.Instance] {
+func (l *lookup) shuffled(instances []*catalog.Instance) iter.Seq[*catalog.Instance] {
 	return func(yield func(*catalog.Instance) bool) {
-		for i := range in {
-			if !l.inOrder {
-				j := i + l.rng.IntN(len(in)-i)
-				in[i], in[j] = in[j], in[i]
+		for i := range instances {
+			if !l.sorted {
+				j := i + l.rng.IntN(len(instances)-i)
+				instances[i], instances[j] = instances[j], instances[i]
 			}
-			if !yield(in[i]) {
+			if !yield(instances[i]) {
 				return
 			}
 		}

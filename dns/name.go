@@ -14,18 +14,18 @@ import (
 type kind uint8
 
 const (
-	nothing  kind = iota // no such name can exist
-	parent               // has no records itself, but names below it have
-	apex                 // the zone itself
-	servers              // ns: the zone's name servers
-	nodeName             // NAME.node
-	service              // [TAG.]NAME.service
-	query                // NAME.query, a prepared query
-	hexAddr              // HEX.addr
+	kindInvalid     kind = iota // no such name can exist
+	kindParent                  // has no records itself, but names below it have
+	kindApex                    // the zone itself
+	kindNameServers             // ns: the zone's name servers
+	kindNode                    // NAME.node
+	kindService                 // [TAG.]NAME.service
+	kindQuery                   // NAME.query, a prepared query
+	kindHexAddr                 // HEX.addr
 )
 
 // keywords are the labels between the name of a thing and its datacenter.
-var keywords = map[string]kind{"node": nodeName, "service": service, "query": query, "addr": hexAddr}
+var keywords = map[string]kind{"node": kindNode, "service": kindService, "query": kindQuery, "addr": kindHexAddr}
 
 // A target is the meaning of a name in our zone.
 type target struct {
@@ -34,7 +34,7 @@ type target struct {
 	name string     // of the node, the service or the query
 	tag  string     // "" for any
 	udp  bool       // only the instances with the tag udp, if there are any
-	ip   netip.Addr // of a hexAddr
+	ip   netip.Addr // of a kindHexAddr
 }
 
 // parseName reads the labels of a name, in lower case and without the zone:
@@ -47,20 +47,20 @@ type target struct {
 //	_geo-db._tcp.query        the same by RFC 2782
 //	_web._tcp.dc2             by RFC 2782 a service needs no keyword
 func parseName(labels []string) target {
-	what, k, dc := splitKeyword(labels)
-	if k == nothing {
-		return parseShort(labels)
+	prefix, k, dc := splitKeyword(labels)
+	if k == kindInvalid {
+		return parseWithoutKeyword(labels)
 	}
-	t := target{kind: k, dc: dc, name: strings.Join(what, ".")}
-	if len(what) == 0 {
-		return target{kind: parent, dc: dc}
+	t := target{kind: k, dc: dc, name: strings.Join(prefix, ".")}
+	if len(prefix) == 0 {
+		return target{kind: kindParent, dc: dc}
 	}
 	switch k {
-	case service:
-		return parseService(t, what)
-	case query:
-		return parseQuery(t, what)
-	case hexAddr:
+	case kindService:
+		return parseService(t, prefix)
+	case kindQuery:
+		return parseQuery(t, prefix)
+	case kindHexAddr:
 		b, err := hex.DecodeString(t.name)
 		ip, ok := netip.AddrFromSlice(b)
 		if err != nil || !ok {
@@ -73,88 +73,88 @@ func parseName(labels []string) target {
 
 // splitKeyword splits labels into the part before the keyword, the keyword, and
 // the datacenter after it, if there is one.
-func splitKeyword(labels []string) (what []string, k kind, dc string) {
+func splitKeyword(labels []string) (prefix []string, k kind, dc string) {
 	n := len(labels)
-	if n >= 1 && keywords[labels[n-1]] != nothing {
+	if n >= 1 && keywords[labels[n-1]] != kindInvalid {
 		return labels[:n-1], keywords[labels[n-1]], ""
 	}
-	if n >= 2 && keywords[labels[n-2]] != nothing {
+	if n >= 2 && keywords[labels[n-2]] != kindInvalid {
 		return labels[:n-2], keywords[labels[n-2]], labels[n-1]
 	}
-	if n >= 3 && labels[n-1] == "dc" && keywords[labels[n-3]] != nothing {
+	if n >= 3 && labels[n-1] == "dc" && keywords[labels[n-3]] != kindInvalid {
 		return labels[:n-3], keywords[labels[n-3]], labels[n-2]
 	}
-	return nil, nothing, ""
+	return nil, kindInvalid, ""
 }
 
 // parseService parses the part before the keyword "service". A tag may have
 // dots. In the form of RFC 2782, "_tcp" means any tag, and so does "_udp" unless
 // an instance has the tag udp.
-func parseService(t target, what []string) target {
-	last := len(what) - 1
-	if last == 1 && strings.HasPrefix(what[0], "_") && strings.HasPrefix(what[1], "_") {
-		t.name, t.tag = what[0][1:], what[1][1:]
+func parseService(t target, labels []string) target {
+	last := len(labels) - 1
+	if last == 1 && strings.HasPrefix(labels[0], "_") && strings.HasPrefix(labels[1], "_") {
+		t.name, t.tag = labels[0][1:], labels[1][1:]
 		if t.tag == "tcp" || t.tag == "udp" {
 			t.tag, t.udp = "", t.tag == "udp"
 		}
 		return t
 	}
-	if last == 0 && strings.HasPrefix(what[0], "_") {
+	if last == 0 && strings.HasPrefix(labels[0], "_") {
 		// "_tcp.service" is the parent of "_web._tcp.service".
-		return target{kind: parent, dc: t.dc}
+		return target{kind: kindParent, dc: t.dc}
 	}
-	t.name, t.tag = what[last], strings.Join(what[:last], ".")
+	t.name, t.tag = labels[last], strings.Join(labels[:last], ".")
 	return t
 }
 
 // parseQuery parses the part before the keyword "query": a name, which may have
 // dots, or _NAME._tcp in the form of RFC 2782.
-func parseQuery(t target, what []string) target {
-	last := len(what) - 1
-	if protocol := what[last]; protocol != "_tcp" && protocol != "_udp" {
+func parseQuery(t target, labels []string) target {
+	last := len(labels) - 1
+	if protocol := labels[last]; protocol != "_tcp" && protocol != "_udp" {
 		return t
 	}
-	name, ok := strings.CutPrefix(strings.Join(what[:last], "."), "_")
+	name, ok := strings.CutPrefix(strings.Join(labels[:last], "."), "_")
 	if !ok {
-		return target{kind: parent, dc: t.dc} // "_tcp.query" is the parent of "_geo._tcp.query"
+		return target{kind: kindParent, dc: t.dc} // "_tcp.query" is the parent of "_geo._tcp.query"
 	}
 	t.name = name
 	return t
 }
 
-// parseShort parses names without a keyword: the zone, its name servers, and
+// parseWithoutKeyword parses names without a keyword: the zone, its name servers, and
 // the parents of other names. NXDOMAIN for a parent would mean that nothing
 // exists below it (RFC 8020), and resolvers that ask label by label (RFC 9156)
 // would stop there.
-func parseShort(labels []string) target {
+func parseWithoutKeyword(labels []string) target {
 	switch {
 	case len(labels) == 0:
-		return target{kind: apex}
+		return target{kind: kindApex}
 	case strings.HasPrefix(labels[0], "_"):
-		return parseBare(labels)
+		return parseBareService(labels)
 	case len(labels) == 1 && labels[0] == "ns":
-		return target{kind: servers}
+		return target{kind: kindNameServers}
 	case len(labels) == 1 && labels[0] == "dc":
-		return target{kind: parent}
+		return target{kind: kindParent}
 	case len(labels) == 1, len(labels) == 2 && labels[1] == "dc":
-		return target{kind: parent, dc: labels[0]}
+		return target{kind: kindParent, dc: labels[0]}
 	}
 	return target{}
 }
 
-// parseBare parses the name of a service in the form of RFC 2782 without the
+// parseBareService parses the name of a service in the form of RFC 2782 without the
 // keyword: _web._tcp, _web._tcp.dc2 or _web._tcp.dc2.dc.
-func parseBare(labels []string) target {
+func parseBareService(labels []string) target {
 	n := 1
 	if len(labels) > 1 && strings.HasPrefix(labels[1], "_") {
 		n = 2
 	}
-	what, where := labels[:n], labels[n:]
+	serviceLabels, dcLabels := labels[:n], labels[n:]
 	switch {
-	case len(where) == 0:
-		return parseService(target{kind: service}, what)
-	case len(where) == 1, len(where) == 2 && where[1] == "dc":
-		return parseService(target{kind: service, dc: where[0]}, what)
+	case len(dcLabels) == 0:
+		return parseService(target{kind: kindService}, serviceLabels)
+	case len(dcLabels) == 1, len(dcLabels) == 2 && dcLabels[1] == "dc":
+		return parseService(target{kind: kindService, dc: dcLabels[0]}, serviceLabels)
 	}
 	return target{}
 }
@@ -181,22 +181,22 @@ func parseReverse(name string) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// isAboveAddresses reports whether the canonical name is a parent of names for
+// isPartialReverseName reports whether the canonical name is a parent of names for
 // addresses, such as in-addr.arpa or 10.in-addr.arpa.
-func isAboveAddresses(name string) bool {
+func isPartialReverseName(name string) bool {
 	labels := dns.SplitDomainName(name)
 	n := len(labels) - 2
 	if n < 0 || labels[n+1] != "arpa" {
 		return false
 	}
-	most, base, bits := 0, 0, 0
+	addrLabels, base, bits := 0, 0, 0
 	switch labels[n] {
 	case "in-addr":
-		most, base, bits = 4, 10, 8
+		addrLabels, base, bits = 4, 10, 8
 	case "ip6":
-		most, base, bits = 32, 16, 4
+		addrLabels, base, bits = 32, 16, 4
 	}
-	return n < most && !slices.ContainsFunc(labels[:n], func(part string) bool {
+	return n < addrLabels && !slices.ContainsFunc(labels[:n], func(part string) bool {
 		_, err := strconv.ParseUint(part, base, bits)
 		return err != nil
 	})
@@ -214,8 +214,8 @@ func (h *Handler) zoneOf(name string) string {
 	return found
 }
 
-// isOurs reports whether the question is about a name in our zones.
-func (h *Handler) isOurs(q *dns.Msg) bool {
+// isLocal reports whether the question is about a name in our zones.
+func (h *Handler) isLocal(q *dns.Msg) bool {
 	return len(q.Question) == 1 && h.zoneOf(dns.CanonicalName(q.Question[0].Name)) != ""
 }
 
@@ -239,14 +239,14 @@ func hostFQDN(name, keyword, dc, zone string) (string, bool) {
 
 func isHostName(name string) bool {
 	for label := range strings.SplitSeq(name, ".") {
-		if label == "" || strings.ContainsFunc(label, isNotOfHostName) {
+		if label == "" || strings.ContainsFunc(label, isInvalidHostNameRune) {
 			return false
 		}
 	}
 	return true
 }
 
-func isNotOfHostName(r rune) bool {
+func isInvalidHostNameRune(r rune) bool {
 	switch {
 	case 'a' <= r && r <= 'z', 'A' <= r && r <= 'Z', '0' <= r && r <= '9', r == '-', r == '_':
 		return false

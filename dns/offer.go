@@ -19,9 +19,9 @@ import (
 //	  │ web? over UDP ────────────▶ │  so this client cannot use TCP
 //	  │ ◀────── 74 of 130 addresses │
 
-// offerTime is how long a client is not offered TCP again, at least. It is at
+// offerTTL is how long a client is not offered TCP again, at least. It is at
 // most twice as long.
-const offerTime = 30 * time.Second
+const offerTTL = 30 * time.Second
 
 // maxOffers bounds the memory for offers. Beyond it, old ones are forgotten
 // early.
@@ -43,37 +43,37 @@ func offerFor(q *dns.Msg, client netip.Addr) offer {
 	return o
 }
 
-// offers are those that clients have not taken. The zero value is ready.
-type offers struct {
-	mu       sync.Mutex
-	young    map[offer]bool // made since
-	old      map[offer]bool // made before, but not more than offerTime
-	youngest time.Time      // when young was empty
+// offerSet are those that clients have not taken. The zero value is ready.
+type offerSet struct {
+	mu        sync.Mutex
+	current   map[offer]bool // made since
+	previous  map[offer]bool // made before, but not more than offerTTL
+	rotatedAt time.Time      // when young was empty
 }
 
-// first reports whether the client has no such offer yet, and remembers this one.
-func (o *offers) first(now time.Time, of offer) bool {
+// add reports whether the client has no such offer yet, and remembers this one.
+func (o *offerSet) add(now time.Time, key offer) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if age := now.Sub(o.youngest); age >= offerTime || len(o.young) >= maxOffers {
-		if o.old = o.young; age >= 2*offerTime {
-			o.old = nil
+	if age := now.Sub(o.rotatedAt); age >= offerTTL || len(o.current) >= maxOffers {
+		if o.previous = o.current; age >= 2*offerTTL {
+			o.previous = nil
 		}
-		o.young, o.youngest = map[offer]bool{}, now
+		o.current, o.rotatedAt = map[offer]bool{}, now
 	}
-	if o.young[of] || o.old[of] {
+	if o.current[key] || o.previous[key] {
 		return false
 	}
-	o.young[of] = true
+	o.current[key] = true
 	return true
 }
 
-// take notes that the client came over TCP, so it can be offered that again.
-func (o *offers) take(of offer) {
+// remove notes that the client came over TCP, so it can be offered that again.
+func (o *offerSet) remove(key offer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	delete(o.young, of)
-	delete(o.old, of)
+	delete(o.current, key)
+	delete(o.previous, key)
 }
 
 // offersTCP reports whether the TC bit of the reply is only an offer: the client

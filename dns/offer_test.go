@@ -8,42 +8,42 @@ import (
 	"github.com/miekg/dns"
 )
 
-func TestAClientIsOfferedTCPOnceInAWhile(t *testing.T) {
-	var o offers
+func TestTCPOfferIsNotRepeatedUntilItExpires(t *testing.T) {
+	var o offerSet
 	now := time.Unix(1000, 0)
-	web := question("Web.service.consul.", dns.TypeA).SetEdns0(1232, false)
+	web := newQuery("Web.service.consul.", dns.TypeA).SetEdns0(1232, false)
 	client := netip.MustParseAddr("192.0.2.1")
-	first := func(q *dns.Msg, client netip.Addr, want bool, when string) {
+	checkOffered := func(q *dns.Msg, client netip.Addr, want bool, desc string) {
 		t.Helper()
-		if got := o.first(now, offerFor(q, client)); got != want {
-			t.Errorf("%s: offered is %v, want %v", when, got, want)
+		if got := o.add(now, offerFor(q, client)); got != want {
+			t.Errorf("%s: offered is %v, want %v", desc, got, want)
 		}
 	}
-	first(web, client, true, "at first")
-	first(question("web.service.CONSUL.", dns.TypeA).SetEdns0(1232, false), client, false, "again")
-	first(question("web.service.consul.", dns.TypeAAAA).SetEdns0(1232, false), client, true, "another type")
-	first(question("web.service.consul.", dns.TypeA).SetEdns0(4096, false), client, true, "another program")
-	first(web, netip.MustParseAddr("192.0.2.2"), true, "another client")
+	checkOffered(web, client, true, "at first")
+	checkOffered(newQuery("web.service.CONSUL.", dns.TypeA).SetEdns0(1232, false), client, false, "again")
+	checkOffered(newQuery("web.service.consul.", dns.TypeAAAA).SetEdns0(1232, false), client, true, "another type")
+	checkOffered(newQuery("web.service.consul.", dns.TypeA).SetEdns0(4096, false), client, true, "another program")
+	checkOffered(web, netip.MustParseAddr("192.0.2.2"), true, "another client")
 
-	o.take(offerFor(web, client))
-	first(web, client, true, "after it was taken")
+	o.remove(offerFor(web, client))
+	checkOffered(web, client, true, "after it was taken")
 
-	now = now.Add(offerTime)
-	first(web, client, false, "half a minute later")
-	now = now.Add(offerTime)
-	first(web, client, true, "a minute later")
+	now = now.Add(offerTTL)
+	checkOffered(web, client, false, "half a minute later")
+	now = now.Add(offerTTL)
+	checkOffered(web, client, true, "a minute later")
 	now = now.Add(time.Hour)
-	first(web, client, true, "an hour later")
+	checkOffered(web, client, true, "an hour later")
 }
 
-func TestTheMemoryForOffersIsBounded(t *testing.T) {
-	var o offers
-	of := offerFor(question("web.service.consul.", dns.TypeA), netip.Addr{})
+func TestOfferSetIsBounded(t *testing.T) {
+	var o offerSet
+	key := offerFor(newQuery("web.service.consul.", dns.TypeA), netip.Addr{})
 	for i := range 5 * maxOffers {
-		of.size = uint16(i)
-		o.first(time.Unix(1000, 0), of)
+		key.size = uint16(i)
+		o.add(time.Unix(1000, 0), key)
 	}
-	if n := len(o.young) + len(o.old); n > 2*maxOffers {
+	if n := len(o.current) + len(o.previous); n > 2*maxOffers {
 		t.Errorf("%d offers are kept", n)
 	}
 }

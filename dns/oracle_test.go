@@ -13,14 +13,14 @@ import (
 	"praetor/catalog"
 )
 
-// TestAnswersAreTheHealthyInstances compares answers about random services with
+// TestAnswersMatchHealthyInstances compares answers about random services with
 // a simple list of the healthy instances.
-func TestAnswersAreTheHealthyInstances(t *testing.T) {
+func TestAnswersMatchHealthyInstances(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 300 {
 		cfg := DefaultConfig()
 		cfg.Instances.OnlyPassing = rng.IntN(2) == 0
-		src := newMemory()
+		src := newMemorySource()
 		v4, srv := randomService(rng, src, cfg.Instances.OnlyPassing)
 		h, err := NewHandler(cfg, src)
 		if err != nil {
@@ -33,7 +33,7 @@ func TestAnswersAreTheHealthyInstances(t *testing.T) {
 
 // randomService fills src with nodes and instances of web and returns the
 // sorted data of the A and of the SRV records that are right for it.
-func randomService(rng *rand.Rand, src *memory, onlyPassing bool) (a, srv []string) {
+func randomService(rng *rand.Rand, src *memorySource, onlyPassing bool) (a, srv []string) {
 	states := []string{"", catalog.Passing, catalog.Passing, catalog.Warning, catalog.Critical}
 	for i := range rng.IntN(100) {
 		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprint("10.0.0.", i)}
@@ -108,9 +108,9 @@ func answerData(r *dns.Msg) []string {
 
 // Many clients use the first answer. They spread over all instances only if the
 // order is fair.
-func TestEveryInstanceComesFirstSometimes(t *testing.T) {
+func TestFirstAnswerIsEvenlyDistributed(t *testing.T) {
 	const instances, rounds = 10, 5000
-	src := newMemory()
+	src := newMemorySource()
 	for i := range instances {
 		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprint("10.0.0.", i)}
 		src.addNode("dc1", node, "")

@@ -17,37 +17,37 @@ type QueryAnswer struct {
 	Execution catalog.Execution
 }
 
-// query answers for a prepared query, as for a service. The query selects the
+// preparedQueryRecords answers for a prepared query, as for a service. The query selects the
 // instances, and may also decide their order and the TTL of the answer.
-func (l *lookup) query(ctx context.Context, dc, name string) ([]record, error) {
-	who := catalog.Asker{Node: l.h.cfg.NodeName, Addr: l.client}
-	a, err := l.h.src.Query(ctx, l.rng, dc, name, who)
+func (l *lookup) preparedQueryRecords(ctx context.Context, dc, name string) ([]record, error) {
+	client := catalog.Asker{Node: l.h.cfg.NodeName, Addr: l.client}
+	result, err := l.h.src.Query(ctx, l.rng, dc, name, client)
 	if err != nil {
 		return nil, err
 	}
-	if a == nil {
+	if result == nil {
 		return nil, errNoName
 	}
-	if len(a.Execution.Instances) == 0 {
-		if a.Execution.Silent > 0 {
-			return nil, errNotKnown
+	if len(result.Execution.Instances) == 0 {
+		if result.Execution.Silent > 0 {
+			return nil, errUnavailable
 		}
 		return nil, errNoName
 	}
-	ttl, own := a.DNS.Lifetime()
-	if !own {
-		ttl = l.h.cfg.TTL.lookupTTL(strings.ToLower(a.Service)) // the patterns are in lower case
+	ttl, hasTTL := result.DNS.Lifetime()
+	if !hasTTL {
+		ttl = l.h.cfg.TTL.lookupTTL(strings.ToLower(result.Service)) // the patterns are in lower case
 	}
-	if a.Execution.Datacenter != "" {
-		dc = a.Execution.Datacenter
-		l.about(dc)
+	if result.Execution.Datacenter != "" {
+		dc = result.Execution.Datacenter
+		l.setDatacenter(dc)
 	}
-	live := make([]*catalog.Instance, len(a.Execution.Instances))
-	for i := range live {
-		live[i] = &a.Execution.Instances[i]
+	healthy := make([]*catalog.Instance, len(result.Execution.Instances))
+	for i := range healthy {
+		healthy[i] = &result.Execution.Instances[i]
 	}
-	l.inOrder = a.Execution.Sorted
-	return l.instances(ctx, dc, live, seconds(ttl)), nil
+	l.sorted = result.Execution.Sorted
+	return l.instanceRecords(ctx, dc, healthy, seconds(ttl)), nil
 }
 
 // subnetOf returns the client's subnet from the question (RFC 7871), or nil if
@@ -78,14 +78,14 @@ func clientOf(q *dns.Msg, from netip.Addr) netip.Addr {
 // echoSubnet tells the resolver for which clients it may cache the answer: if
 // the answer is personal, only for the subnet in the question, and else for all
 // (RFC 7871, 7.2.1).
-func echoSubnet(r, q *dns.Msg, personal bool) {
+func echoSubnet(r, q *dns.Msg, clientSpecific bool) {
 	s, opt := subnetOf(q), r.IsEdns0()
 	if s == nil || opt == nil {
 		return
 	}
 	echo := *s
 	echo.SourceScope = 0
-	if personal {
+	if clientSpecific {
 		echo.SourceScope = s.SourceNetmask
 	}
 	opt.Option = append(opt.Option, &echo)

@@ -17,7 +17,7 @@ import (
 )
 
 // addQuery makes a prepared query as a script describes it.
-func (m *memory) addQuery(t *testing.T, c script.Command) {
+func (m *memorySource) addQuery(t *testing.T, c script.Command) {
 	q := &catalog.Query{ID: fmt.Sprint("id-", c.Arg(0)), Name: c.Arg(0), DNS: catalog.QueryDNS{TTL: c.Named["ttl"]}}
 	q.Service.Service, q.Service.OnlyPassing = c.Named["service"], c.Has("passing")
 	if c.Has("dcs") {
@@ -39,7 +39,7 @@ func (m *memory) addQuery(t *testing.T, c script.Command) {
 
 // Query goes through all instances for those that the query selects, in one
 // datacenter after the other.
-func (m *memory) Query(_ context.Context, _ *rand.Rand, dc, name string, _ catalog.Asker) (*QueryAnswer, error) {
+func (m *memorySource) Query(_ context.Context, _ *rand.Rand, dc, name string, _ catalog.Asker) (*QueryAnswer, error) {
 	if _, err := m.datacenter(dc); err != nil {
 		return nil, err
 	}
@@ -47,30 +47,30 @@ func (m *memory) Query(_ context.Context, _ *rand.Rand, dc, name string, _ catal
 	if err != nil {
 		return nil, nil
 	}
-	a := &QueryAnswer{Service: q.Service.Service, DNS: q.DNS}
+	result := &QueryAnswer{Service: q.Service.Service, DNS: q.DNS}
 	for _, dc := range append([]string{dc}, q.Service.Failover.Datacenters...) {
 		d, err := m.datacenter(dc)
 		if err != nil {
-			a.Execution.Silent++
+			result.Execution.Silent++
 			continue
 		}
-		for _, in := range d.instances {
-			if strings.EqualFold(in.Service.Service, q.Service.Service) && q.Service.Selects(in) {
-				a.Execution.Instances = append(a.Execution.Instances, in)
+		for _, inst := range d.instances {
+			if strings.EqualFold(inst.Service.Service, q.Service.Service) && q.Service.Selects(inst) {
+				result.Execution.Instances = append(result.Execution.Instances, inst)
 			}
 		}
-		if len(a.Execution.Instances) > 0 {
-			a.Execution.Datacenter = dc
+		if len(result.Execution.Instances) > 0 {
+			result.Execution.Datacenter = dc
 			break
 		}
 	}
-	return a, nil
+	return result, nil
 }
 
 // A query can sort its instances by their distance from this agent or from the
 // client. The client's address is that of the sender, or the one that a
 // resolver adds with EDNS0.
-func TestAQuerySortsByDistanceFromTheClient(t *testing.T) {
+func TestPreparedQuerySortsByDistance(t *testing.T) {
 	txn := catalog.New().Txn()
 	apply := func(c catalog.Command) {
 		t.Helper()
@@ -81,9 +81,9 @@ func TestAQuerySortsByDistanceFromTheClient(t *testing.T) {
 	for i := 1; i <= 4; i++ {
 		n := catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprint("10.0.0.", i)}
 		apply(catalog.Command{Op: catalog.OpRegister, Registration: catalog.Registration{Node: n, Service: &catalog.Service{Service: "web", Port: i}}})
-		place := coordinate.Origin()
-		place.Height = float64(i) / 1000
-		apply(catalog.Command{Op: catalog.OpLocate, Coordinates: []catalog.Coordinate{{Node: n.Node, Coord: place}}})
+		coord := coordinate.Origin()
+		coord.Height = float64(i) / 1000
+		apply(catalog.Command{Op: catalog.OpLocate, Coordinates: []catalog.Coordinate{{Node: n.Node, Coord: coord}}})
 	}
 	for _, near := range []string{catalog.NearAgent, catalog.NearIP, "n2"} {
 		apply(catalog.Command{Op: catalog.OpCreateQuery, Query: &catalog.Query{ID: near, Name: near,
@@ -107,7 +107,7 @@ func TestAQuerySortsByDistanceFromTheClient(t *testing.T) {
 		{"_ip.query.consul.", "10.0.0.4", "", "n4 n1 n2 n3"},
 		{"_ip.query.consul.", "10.0.0.4", "10.0.0.2", "n2 n1 n3 n4"},
 	} {
-		q := question(test.name, dns.TypeSRV).SetEdns0(4096, false)
+		q := newQuery(test.name, dns.TypeSRV).SetEdns0(4096, false)
 		if test.subnet != "" {
 			opt := q.IsEdns0()
 			opt.Option = append(opt.Option, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 32, Address: net.ParseIP(test.subnet)})
@@ -132,7 +132,7 @@ func TestAQuerySortsByDistanceFromTheClient(t *testing.T) {
 	}
 	for name, rcode := range map[string]int{"catch-web.query.consul.": dns.RcodeSuccess, "catch-db.query.consul.": dns.RcodeNameError,
 		"t.query.consul.": dns.RcodeNameError, "n2.query.dc2.consul.": dns.RcodeNameError} {
-		if r := h.Reply(context.Background(), rand.New(rand.NewPCG(1, 1)), question(name, dns.TypeA), UDP); r.Rcode != rcode {
+		if r := h.Reply(context.Background(), rand.New(rand.NewPCG(1, 1)), newQuery(name, dns.TypeA), UDP); r.Rcode != rcode {
 			t.Errorf("%s: %s", name, dns.RcodeToString[r.Rcode])
 		}
 	}
@@ -140,18 +140,18 @@ func TestAQuerySortsByDistanceFromTheClient(t *testing.T) {
 
 // A resolver that sends its clients' subnets must learn for which clients it
 // may cache the answer. An answer about a service is the same for all clients.
-func TestAnAnswerSaysForWhichClientsItMayBeCached(t *testing.T) {
-	q := question("n1.node.consul.", dns.TypeA).SetEdns0(1232, false)
+func TestReplyEchoesClientSubnetWithScope(t *testing.T) {
+	q := newQuery("n1.node.consul.", dns.TypeA).SetEdns0(1232, false)
 	opt := q.IsEdns0()
 	opt.Option = append(opt.Option, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, SourceNetmask: 24, Address: net.IPv4(192, 0, 2, 0)})
-	echo := subnetOf(reply(t, DefaultConfig(), sampleSource(), q))
+	echo := subnetOf(mustReply(t, DefaultConfig(), sampleSource(), q))
 	if echo == nil || echo.SourceNetmask != 24 || echo.SourceScope != 0 {
 		t.Errorf("the reply is for the clients in %v, want all", echo)
 	}
 }
 
-func TestASubnetOfZeroBitsHidesTheClient(t *testing.T) {
-	q := question("n1.node.consul.", dns.TypeA).SetEdns0(1232, false)
+func TestZeroLengthClientSubnetIsIgnored(t *testing.T) {
+	q := newQuery("n1.node.consul.", dns.TypeA).SetEdns0(1232, false)
 	opt := q.IsEdns0()
 	opt.Option = append(opt.Option, &dns.EDNS0_SUBNET{Code: dns.EDNS0SUBNET, Family: 1, Address: net.IPv4zero})
 	if from := netip.MustParseAddr("192.0.2.9"); clientOf(q, from) != from {

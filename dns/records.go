@@ -42,8 +42,8 @@ func ipRRs(owner string, ip netip.Addr, ttl uint32) []dns.RR {
 }
 
 // ip answers with the address, if the question asks for its family.
-func (l *lookup) ip(ip netip.Addr, ttl uint32) []record {
-	rrs := ipRRs(l.owner, ip, ttl)
+func (l *lookup) ip(ipRecords netip.Addr, ttl uint32) []record {
+	rrs := ipRRs(l.owner, ipRecords, ttl)
 	if l.qtype != dns.TypeANY && l.qtype != rrs[0].Header().Rrtype {
 		return nil
 	}
@@ -68,20 +68,20 @@ func metaRRs(owner string, n *catalog.Node, ttl uint32) []dns.RR {
 	for _, k := range slices.Sorted(maps.Keys(n.Meta)) {
 		text := n.Meta[k]
 		if !strings.HasPrefix(strings.ToLower(k), "rfc1035-") {
-			text = attribute(k) + "=" + text
+			text = quoteAttribute(k) + "=" + text
 		}
 		if len(text) > maxMetaText || len(rrs) == maxMeta {
 			continue
 		}
-		rrs = append(rrs, &dns.TXT{Hdr: header(owner, dns.TypeTXT, ttl), Txt: textStrings(text)})
+		rrs = append(rrs, &dns.TXT{Hdr: header(owner, dns.TypeTXT, ttl), Txt: splitTXT(text)})
 	}
 	return rrs
 }
 
-// attribute quotes the characters that RFC 1464 reserves in the name of an
+// quoteAttribute quotes the characters that RFC 1464 reserves in the name of an
 // attribute: "=", which ends it, "`", which quotes, and blanks at both ends,
 // which would be removed.
-func attribute(name string) string {
+func quoteAttribute(name string) string {
 	name = quoteReserved.Replace(name)
 	inner := strings.Trim(name, " \t")
 	lead, trail, _ := strings.Cut(name, inner)
@@ -97,9 +97,9 @@ var (
 	escapeText    = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 )
 
-// textStrings splits text into strings for a TXT record, escaped as miekg/dns
+// splitTXT splits text into strings for a TXT record, escaped as miekg/dns
 // expects them.
-func textStrings(text string) []string {
+func splitTXT(text string) []string {
 	var parts []string
 	for len(text) > maxString {
 		parts = append(parts, escapeText.Replace(text[:maxString]))

@@ -30,31 +30,31 @@ func withPorts(servers []string) ([]string, error) {
 // recurse forwards a question about another zone, and returns the reply. The
 // reply keeps its TC bit, so that the client asks again over TCP; then we ask
 // the recursor over TCP too.
-func (h *Handler) recurse(ctx context.Context, rng *rand.Rand, q *dns.Msg, over Transport) *dns.Msg {
-	size := sizeFor(q, over)
-	ask := new(dns.Msg).SetQuestion(q.Question[0].Name, q.Question[0].Qtype)
-	ask.Id = uint16(rng.Uint32())
-	ask.RecursionDesired, ask.CheckingDisabled = q.RecursionDesired, q.CheckingDisabled
+func (h *Handler) recurse(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport) *dns.Msg {
+	size := maxReplySize(q, transport)
+	req := new(dns.Msg).SetQuestion(q.Question[0].Name, q.Question[0].Qtype)
+	req.Id = uint16(rng.Uint32())
+	req.RecursionDesired, req.CheckingDisabled = q.RecursionDesired, q.CheckingDisabled
 	if opt := q.IsEdns0(); opt != nil {
 		// EDNS0 is only between neighbours (RFC 6891, 6.2.6), so we send our
 		// own record.
-		ask.SetEdns0(uint16(min(size, usualUDP)), opt.Do())
+		req.SetEdns0(uint16(min(size, udpReceiveSize)), opt.Do())
 	}
-	got := h.exchange(ctx, rng, ask, over)
-	if got == nil {
-		return h.empty(q, dns.RcodeServerFailure)
+	resp := h.exchange(ctx, rng, req, transport)
+	if resp == nil {
+		return h.emptyReply(q, dns.RcodeServerFailure)
 	}
-	r := h.empty(q, got.Rcode)
-	r.Truncated, r.AuthenticatedData = got.Truncated, got.AuthenticatedData
-	r.Answer, r.Ns = got.Answer, got.Ns
-	r.Extra = append(endToEnd(got.Extra), r.Extra...)
+	r := h.emptyReply(q, resp.Rcode)
+	r.Truncated, r.AuthenticatedData = resp.Truncated, resp.AuthenticatedData
+	r.Answer, r.Ns = resp.Answer, resp.Ns
+	r.Extra = append(withoutHopByHop(resp.Extra), r.Extra...)
 	shrink(r, size)
 	return r
 }
 
 // exchange asks the recursors one after the other until one has an answer,
 // positive or negative. It returns nil if none has.
-func (h *Handler) exchange(ctx context.Context, rng *rand.Rand, q *dns.Msg, over Transport) *dns.Msg {
+func (h *Handler) exchange(ctx context.Context, rng *rand.Rand, q *dns.Msg, transport Transport) *dns.Msg {
 	if h.cfg.Recursion.Exchange == nil {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (h *Handler) exchange(ctx context.Context, rng *rand.Rand, q *dns.Msg, over
 		rng.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
 	}
 	for _, server := range servers {
-		r, err := h.askServer(ctx, q, over, server)
+		r, err := h.queryRecursor(ctx, q, transport, server)
 		if err == nil && r != nil && isReplyTo(r, q) && (r.Rcode == dns.RcodeSuccess || r.Rcode == dns.RcodeNameError) {
 			return r
 		}
@@ -75,18 +75,18 @@ func (h *Handler) exchange(ctx context.Context, rng *rand.Rand, q *dns.Msg, over
 	return nil
 }
 
-// askServer asks one recursor. A recursor that does not know EDNS0 replies
+// queryRecursor asks one recursor. A recursor that does not know EDNS0 replies
 // "malformed" or "not implemented", without an OPT record (RFC 6891, 7; RFC
-// 2671, 5.3). Then askServer asks again without EDNS0.
-func (h *Handler) askServer(ctx context.Context, q *dns.Msg, over Transport, server string) (*dns.Msg, error) {
-	r, err := h.cfg.Recursion.Exchange(ctx, q, over, server)
+// 2671, 5.3). Then queryRecursor asks again without EDNS0.
+func (h *Handler) queryRecursor(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
+	r, err := h.cfg.Recursion.Exchange(ctx, q, transport, server)
 	if err != nil || r == nil || q.IsEdns0() == nil || r.IsEdns0() != nil ||
 		r.Rcode != dns.RcodeFormatError && r.Rcode != dns.RcodeNotImplemented {
 		return r, err
 	}
 	plain := *q
 	plain.Extra = nil
-	return h.cfg.Recursion.Exchange(ctx, &plain, over, server)
+	return h.cfg.Recursion.Exchange(ctx, &plain, transport, server)
 }
 
 // isReplyTo reports whether r answers the question of q. A forged or stray
@@ -97,9 +97,9 @@ func isReplyTo(r, q *dns.Msg) bool {
 		dns.CanonicalName(r.Question[0].Name) == dns.CanonicalName(q.Question[0].Name)
 }
 
-// endToEnd returns the records without those that are only between neighbours:
+// withoutHopByHop returns the records without those that are only between neighbours:
 // OPT, and TSIG (RFC 8945). miekg/dns would not truncate a reply with TSIG.
-func endToEnd(rrs []dns.RR) []dns.RR {
+func withoutHopByHop(rrs []dns.RR) []dns.RR {
 	return slices.DeleteFunc(slices.Clone(rrs), func(rr dns.RR) bool {
 		t := rr.Header().Rrtype
 		return t == dns.TypeOPT || t == dns.TypeTSIG

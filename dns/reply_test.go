@@ -16,8 +16,8 @@ import (
 	"praetor/catalog"
 )
 
-// reply asks a handler of cfg and src, over UDP, and checks the reply's form.
-func reply(t *testing.T, cfg Config, src Source, q *dns.Msg) *dns.Msg {
+// mustReply asks a handler of cfg and src, over UDP, and checks the reply's form.
+func mustReply(t *testing.T, cfg Config, src Source, q *dns.Msg) *dns.Msg {
 	t.Helper()
 	h, err := NewHandler(cfg, src)
 	if err != nil {
@@ -30,23 +30,23 @@ func reply(t *testing.T, cfg Config, src Source, q *dns.Msg) *dns.Msg {
 	return r
 }
 
-func question(name string, qtype uint16) *dns.Msg { return new(dns.Msg).SetQuestion(name, qtype) }
+func newQuery(name string, qtype uint16) *dns.Msg { return new(dns.Msg).SetQuestion(name, qtype) }
 
-func TestRepliesAreNotAnswered(t *testing.T) {
-	q := new(dns.Msg).SetReply(question("n1.node.consul.", dns.TypeA))
-	if r := reply(t, DefaultConfig(), sampleSource(), q); r != nil {
+func TestResponsesGetNoReply(t *testing.T) {
+	q := new(dns.Msg).SetReply(newQuery("n1.node.consul.", dns.TypeA))
+	if r := mustReply(t, DefaultConfig(), sampleSource(), q); r != nil {
 		t.Errorf("a reply was answered with %v", r)
 	}
 }
 
-func TestAMessageWithoutExactlyOneQuestionIsAFormatError(t *testing.T) {
-	none := question("n1.node.consul.", dns.TypeA)
+func TestWrongQuestionOrOPTCountIsFormatError(t *testing.T) {
+	none := newQuery("n1.node.consul.", dns.TypeA)
 	none.Question = nil
-	two := question("n1.node.consul.", dns.TypeA)
+	two := newQuery("n1.node.consul.", dns.TypeA)
 	two.Question = append(two.Question, two.Question[0])
-	twoOPT := question("n1.node.consul.", dns.TypeA).SetEdns0(1232, false).SetEdns0(1232, false)
+	twoOPT := newQuery("n1.node.consul.", dns.TypeA).SetEdns0(1232, false).SetEdns0(1232, false)
 	for name, q := range map[string]*dns.Msg{"none": none, "two": two, "two OPT": twoOPT} {
-		if r := reply(t, DefaultConfig(), sampleSource(), q); r.Rcode != dns.RcodeFormatError {
+		if r := mustReply(t, DefaultConfig(), sampleSource(), q); r.Rcode != dns.RcodeFormatError {
 			t.Errorf("%s: %s", name, dns.RcodeToString[r.Rcode])
 		}
 	}
@@ -55,7 +55,7 @@ func TestAMessageWithoutExactlyOneQuestionIsAFormatError(t *testing.T) {
 // manyInstances returns a source with so many instances of web, each on a node
 // with metadata.
 func manyInstances(t *testing.T, count int) Source {
-	src := newMemory()
+	src := newMemorySource()
 	for i := range count {
 		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.%d.%d", i/256, i%256), Meta: map[string]string{"rack": "r1"}}
 		src.addNode("dc1", node, "")
@@ -67,21 +67,21 @@ func manyInstances(t *testing.T, count int) Source {
 }
 
 // The client names the largest reply that it accepts, and gets as much as that.
-func TestAReplyHasTheSizeThatTheClientNames(t *testing.T) {
+func TestReplyFillsAdvertisedSize(t *testing.T) {
 	src := manyInstances(t, 5000)
-	for named, want := range map[uint16]int{0: 512, 512: 512, 1232: 1232, 4096: 4096, 8192: 8192, 65535: maxUDP} {
-		r := reply(t, DefaultConfig(), src, question("web.service.consul.", dns.TypeA).SetEdns0(named, false))
-		if size := r.Len(); named > 512 && size <= want-minRecord || size > want || !r.Truncated {
-			t.Errorf("%d: %d bytes, tc=%v; want close to %d, and TC", named, size, r.Truncated, want)
+	for advertised, want := range map[uint16]int{0: 512, 512: 512, 1232: 1232, 4096: 4096, 8192: 8192, 65535: maxUDP} {
+		r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeA).SetEdns0(advertised, false))
+		if size := r.Len(); advertised > 512 && size <= want-minRecordSize || size > want || !r.Truncated {
+			t.Errorf("%d: %d bytes, tc=%v; want close to %d, and TC", advertised, size, r.Truncated, want)
 		}
 	}
 }
 
 // HAProxy uses only the servers of one answer over UDP, and asks once more for
 // each that comes without its address.
-func TestAllServersAndTheirAddressesFitIntoALargePacket(t *testing.T) {
-	q := question("_web._tcp.service.consul.", dns.TypeSRV).SetEdns0(8192, false)
-	r := reply(t, DefaultConfig(), manyInstances(t, 130), q)
+func TestAllSRVRecordsAndAddressesFitInLargePacket(t *testing.T) {
+	q := newQuery("_web._tcp.service.consul.", dns.TypeSRV).SetEdns0(8192, false)
+	r := mustReply(t, DefaultConfig(), manyInstances(t, 130), q)
 	if addrs := targetsWithAddress(r); len(r.Answer) != 130 || addrs != 130 || r.Truncated {
 		t.Errorf("%d servers, %d with an address, tc=%v; want 130", len(r.Answer), addrs, r.Truncated)
 	}
@@ -89,10 +89,10 @@ func TestAllServersAndTheirAddressesFitIntoALargePacket(t *testing.T) {
 
 // A client that takes the part of an answer for the whole can connect to all
 // servers in it.
-func TestEachServerOfATruncatedAnswerHasItsAddress(t *testing.T) {
+func TestTruncatedSRVAnswerIncludesAllTargetAddresses(t *testing.T) {
 	src := manyInstances(t, 130)
 	for size := uint16(512); size < 8000; size += 97 {
-		r := reply(t, DefaultConfig(), src, question("web.service.consul.", dns.TypeSRV).SetEdns0(size, false))
+		r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeSRV).SetEdns0(size, false))
 		if addrs := targetsWithAddress(r); len(r.Answer) == 0 || r.Truncated && addrs != len(r.Answer) {
 			t.Errorf("%d bytes: %d servers, %d with an address, tc=%v", size, len(r.Answer), addrs, r.Truncated)
 		}
@@ -112,49 +112,49 @@ func targetsWithAddress(r *dns.Msg) (count int) {
 }
 
 // Metadata costs more than the rest of an answer, and is dropped first.
-func TestMetadataIsMadeOnlyWhereThereIsRoom(t *testing.T) {
-	made := 0
+func TestMetadataIsBuiltOnlyIfItMayFit(t *testing.T) {
+	built := 0
 	var found []record
 	for i := range 100 {
 		owner := fmt.Sprint("n", i, ".node.consul.")
 		found = append(found, record{
 			answer: []dns.RR{&dns.SRV{Hdr: header("web.service.consul.", dns.TypeSRV, 0), Target: owner}},
 			meta: func() []dns.RR {
-				made++
+				built++
 				return metaRRs(owner, &catalog.Node{Meta: map[string]string{"rack": "r1"}}, 0)
 			},
 		})
 	}
-	for _, c := range []struct{ size, least, most int }{{512, 0, 0}, {5000, 10, 90}, {dns.MaxMsgSize, 100, 100}} {
-		made = 0
+	for _, c := range []struct{ size, wantMin, wantMax int }{{512, 0, 0}, {5000, 10, 90}, {dns.MaxMsgSize, 100, 100}} {
+		built = 0
 		r := &dns.Msg{Compress: true}
-		fill(r, found, cut{size: c.size, answers: 100})
-		if sent := len(r.Extra); made < c.least || made > c.most || sent < c.least || sent > made {
-			t.Errorf("%d bytes: metadata of %d nodes was made, of %d sent; want %d to %d", c.size, made, sent, c.least, c.most)
+		fillReply(r, found, replyLimits{size: c.size, answers: 100})
+		if sent := len(r.Extra); built < c.wantMin || built > c.wantMax || sent < c.wantMin || sent > built {
+			t.Errorf("%d bytes: metadata of %d nodes was made, of %d sent; want %d to %d", c.size, built, sent, c.wantMin, c.wantMax)
 		}
 	}
 }
 
-// metaNode returns a source with one node with metadata.
-func metaNode(meta map[string]string) Source {
-	src := newMemory()
+// sourceWithMeta returns a source with one node with metadata.
+func sourceWithMeta(meta map[string]string) Source {
+	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "n1", Address: "10.0.0.1", Meta: meta}, "")
 	return src
 }
 
-func TestAnswerThatFitsIsSentThoughAnEarlierOneDoesNot(t *testing.T) {
-	src := metaNode(map[string]string{"a-long": strings.Repeat("x", 800), "b-short": "y"})
-	r := reply(t, DefaultConfig(), src, question("n1.node.consul.", dns.TypeTXT).SetEdns0(512, false))
+func TestOversizedRecordIsSkippedForOneThatFits(t *testing.T) {
+	src := sourceWithMeta(map[string]string{"a-long": strings.Repeat("x", 800), "b-short": "y"})
+	r := mustReply(t, DefaultConfig(), src, newQuery("n1.node.consul.", dns.TypeTXT).SetEdns0(512, false))
 	if len(r.Answer) != 1 || r.Answer[0].(*dns.TXT).Txt[0] != "b-short=y" || !r.Truncated {
 		t.Errorf("got\n%s", r)
 	}
 }
 
-func TestEmptyAnswerIsMarkedTruncatedWhateverTheConfiguration(t *testing.T) {
+func TestFullyTruncatedAnswerAlwaysSetsTC(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.UDP.OfferTCP = false
-	src := metaNode(map[string]string{"a-long": strings.Repeat("x", 800)})
-	r := reply(t, cfg, src, question("n1.node.consul.", dns.TypeTXT))
+	src := sourceWithMeta(map[string]string{"a-long": strings.Repeat("x", 800)})
+	r := mustReply(t, cfg, src, newQuery("n1.node.consul.", dns.TypeTXT))
 	if len(r.Answer) != 0 || !r.Truncated || r.Rcode != dns.RcodeSuccess {
 		t.Errorf("got\n%s", r)
 	}
@@ -175,48 +175,48 @@ func TestMetadataIsBounded(t *testing.T) {
 }
 
 // A string in a TXT record has at most 255 bytes; the client joins them.
-func TestLongMetadataIsSplitAndComesBackWhole(t *testing.T) {
+func TestLongMetadataRoundTrips(t *testing.T) {
 	value := strings.Repeat(`0123456789 "\`, 50)
-	q := question("n1.node.consul.", dns.TypeTXT).SetEdns0(4096, false)
-	r := reply(t, DefaultConfig(), metaNode(map[string]string{"k": value}), q)
+	q := newQuery("n1.node.consul.", dns.TypeTXT).SetEdns0(4096, false)
+	r := mustReply(t, DefaultConfig(), sourceWithMeta(map[string]string{"k": value}), q)
 	packet, err := r.Pack()
 	if err != nil {
 		t.Fatal(err)
 	}
-	back := new(dns.Msg)
-	if err := back.Unpack(packet); err != nil {
+	decoded := new(dns.Msg)
+	if err := decoded.Unpack(packet); err != nil {
 		t.Fatal(err)
 	}
-	text := strings.Join(back.Answer[0].(*dns.TXT).Txt, "")
+	text := strings.Join(decoded.Answer[0].(*dns.TXT).Txt, "")
 	if got := strings.NewReplacer(`\\`, `\`, `\"`, `"`).Replace(text); got != "k="+value {
 		t.Errorf("got %q, want %q", got, "k="+value)
 	}
 }
 
-func TestIPv4AddressInIPv6FormIsAnA(t *testing.T) {
-	src := newMemory()
+func TestIPv4MappedAddressYieldsARecord(t *testing.T) {
+	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "n1", Address: "::ffff:10.0.0.1"}, "")
-	r := reply(t, DefaultConfig(), src, question("n1.node.consul.", dns.TypeA))
+	r := mustReply(t, DefaultConfig(), src, newQuery("n1.node.consul.", dns.TypeA))
 	if len(r.Answer) != 1 || r.Answer[0].(*dns.A).A.String() != "10.0.0.1" {
 		t.Errorf("got\n%s", r)
 	}
 }
 
-func TestZoneNamesAtMostThreeServers(t *testing.T) {
+func TestZoneHasAtMostThreeNSRecords(t *testing.T) {
 	src := sampleSource()
 	for i := range 5 {
 		if err := src.addService(fmt.Sprint("n", i), &catalog.Service{Service: "consul"}, ""); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r := reply(t, DefaultConfig(), src, question("consul.", dns.TypeNS).SetEdns0(1232, false))
+	r := mustReply(t, DefaultConfig(), src, newQuery("consul.", dns.TypeNS).SetEdns0(1232, false))
 	if len(r.Answer) != 3 || len(r.Extra) != 4 || r.Truncated {
 		t.Errorf("got\n%s\nwant 3 servers, their addresses and OPT", r)
 	}
 }
 
-// recursing returns a Config with n recursors that answer by exchange.
-func recursing(n int, exchange Exchange) Config {
+// configWithRecursors returns a Config with n recursors that answer by exchange.
+func configWithRecursors(n int, exchange Exchange) Config {
 	cfg := DefaultConfig()
 	for i := range n {
 		cfg.Recursion.Servers = append(cfg.Recursion.Servers, fmt.Sprint("192.0.2.", i))
@@ -225,26 +225,26 @@ func recursing(n int, exchange Exchange) Config {
 	return cfg
 }
 
-func TestRepliesOfRecursorsToOtherQuestionsAreIgnored(t *testing.T) {
+func TestMismatchedRecursorRepliesAreIgnored(t *testing.T) {
 	for name, forge := range map[string]func(*dns.Msg){
 		"id":       func(r *dns.Msg) { r.Id++ },
 		"name":     func(r *dns.Msg) { r.Question[0].Name = "bank.example." },
 		"type":     func(r *dns.Msg) { r.Question[0].Qtype = dns.TypeAAAA },
 		"question": func(r *dns.Msg) { r.Response = false },
 	} {
-		cfg := recursing(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
+		cfg := configWithRecursors(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
 			r := new(dns.Msg).SetReply(q)
 			forge(r)
 			return r, nil
 		})
-		if r := reply(t, cfg, sampleSource(), question("www.example.", dns.TypeA)); r.Rcode != dns.RcodeServerFailure {
+		if r := mustReply(t, cfg, sampleSource(), newQuery("www.example.", dns.TypeA)); r.Rcode != dns.RcodeServerFailure {
 			t.Errorf("another %s: %s, want SERVFAIL", name, dns.RcodeToString[r.Rcode])
 		}
 	}
 }
 
-func TestRepliesOfRecursorsAreCutToTheClientsSize(t *testing.T) {
-	cfg := recursing(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
+func TestRecursorRepliesAreTruncatedToClientSize(t *testing.T) {
+	cfg := configWithRecursors(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
 		if !q.RecursionDesired || q.IsEdns0() == nil || q.IsEdns0().UDPSize() != 600 {
 			t.Errorf("recursor was asked %s", q)
 		}
@@ -254,30 +254,30 @@ func TestRepliesOfRecursorsAreCutToTheClientsSize(t *testing.T) {
 		}
 		return r.SetEdns0(4096, false), nil
 	})
-	r := reply(t, cfg, sampleSource(), question("www.example.", dns.TypeA).SetEdns0(600, false))
+	r := mustReply(t, cfg, sampleSource(), newQuery("www.example.", dns.TypeA).SetEdns0(600, false))
 	if !r.Truncated || len(r.Answer) == 0 || countOPT(r) != 1 {
 		t.Errorf("got\n%s", r)
 	}
 }
 
-func TestWhatRecursorsAddIsPassedOnExceptForTheirEDNS0(t *testing.T) {
-	cfg := recursing(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
+func TestRecursorAdditionalRecordsAreForwardedExceptOPT(t *testing.T) {
+	cfg := configWithRecursors(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
 		r := new(dns.Msg).SetReply(q).SetEdns0(4096, false)
 		r.Extra = append(r.Extra, ipRRs("ns.example.", netip.MustParseAddr("192.0.2.1"), 60)...)
 		return r, nil
 	})
-	r := reply(t, cfg, sampleSource(), question("www.example.", dns.TypeA).SetEdns0(1232, true))
-	if len(endToEnd(r.Extra)) != 1 {
+	r := mustReply(t, cfg, sampleSource(), newQuery("www.example.", dns.TypeA).SetEdns0(1232, true))
+	if len(withoutHopByHop(r.Extra)) != 1 {
 		t.Errorf("got\n%s", r)
 	}
 }
 
 // The answer has the aliases and the addresses. The question did not ask for
 // signatures or anything else.
-func TestOnlyTheChainToTheAddressIsTakenFromARecursor(t *testing.T) {
-	src := newMemory()
+func TestOnlyAliasesAndAddressesAreTakenFromRecursor(t *testing.T) {
+	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "n1", Address: "db.example"}, "")
-	cfg := recursing(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
+	cfg := configWithRecursors(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
 		r := new(dns.Msg).SetReply(q)
 		for _, s := range []string{"db.example. CNAME db2.example.", "db2.example. A 192.0.2.1", "db2.example. TXT x"} {
 			rr, err := dns.NewRR(s)
@@ -288,7 +288,7 @@ func TestOnlyTheChainToTheAddressIsTakenFromARecursor(t *testing.T) {
 		}
 		return r, nil
 	})
-	r := reply(t, cfg, src, question("n1.node.consul.", dns.TypeA))
+	r := mustReply(t, cfg, src, newQuery("n1.node.consul.", dns.TypeA))
 	if len(r.Answer) != 3 || r.Answer[2].Header().Rrtype != dns.TypeA {
 		t.Errorf("got\n%s", r)
 	}
@@ -296,30 +296,30 @@ func TestOnlyTheChainToTheAddressIsTakenFromARecursor(t *testing.T) {
 
 // The client decides whether a server should recurse, and whether it should
 // check signatures.
-func TestTheClientsFlagsArePassedToARecursor(t *testing.T) {
+func TestClientFlagsAreForwardedToRecursor(t *testing.T) {
 	for i := range 4 {
-		q := question("www.example.", dns.TypeA)
+		q := newQuery("www.example.", dns.TypeA)
 		q.RecursionDesired, q.CheckingDisabled = i&1 != 0, i&2 != 0
-		asked := 0
-		cfg := recursing(1, func(_ context.Context, got *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
-			asked++
+		calls := 0
+		cfg := configWithRecursors(1, func(_ context.Context, got *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
+			calls++
 			if got.RecursionDesired != q.RecursionDesired || got.CheckingDisabled != q.CheckingDisabled {
 				t.Errorf("recursor was asked\n%s\nfor\n%s", got, q)
 			}
 			return new(dns.Msg).SetReply(got), nil
 		})
-		reply(t, cfg, sampleSource(), q)
-		if asked != 1 {
-			t.Errorf("recursor was asked %d times", asked)
+		mustReply(t, cfg, sampleSource(), q)
+		if calls != 1 {
+			t.Errorf("recursor was asked %d times", calls)
 		}
 	}
 }
 
 // Text is split into strings of at most 255 bytes, whose concatenation is the
 // text (RFC 1035, 3.3).
-func TestLongTextIsCutIntoStrings(t *testing.T) {
+func TestLongTextIsSplitIntoStrings(t *testing.T) {
 	for n := range 2*maxString + 2 {
-		parts := textStrings(strings.Repeat("x", n))
+		parts := splitTXT(strings.Repeat("x", n))
 		for i, p := range parts {
 			if len(p) > maxString || i < len(parts)-1 && len(p) < maxString {
 				t.Errorf("text of %d bytes: string %d of %d has %d", n, i, len(parts), len(p))
@@ -331,11 +331,11 @@ func TestLongTextIsCutIntoStrings(t *testing.T) {
 	}
 }
 
-func TestNoMoreRecursorsAreAskedAfterTheClientGaveUp(t *testing.T) {
+func TestRecursionStopsWhenContextIsCanceled(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	asked := 0
-	cfg := recursing(3, func(context.Context, *dns.Msg, Transport, string) (*dns.Msg, error) {
-		asked++
+	calls := 0
+	cfg := configWithRecursors(3, func(context.Context, *dns.Msg, Transport, string) (*dns.Msg, error) {
+		calls++
 		cancel()
 		return nil, errors.New("i/o timeout")
 	})
@@ -343,16 +343,16 @@ func TestNoMoreRecursorsAreAskedAfterTheClientGaveUp(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.Reply(ctx, rand.New(rand.NewPCG(1, 1)), question("www.example.", dns.TypeA), UDP)
-	if asked != 1 {
-		t.Errorf("%d recursors were asked, want 1", asked)
+	h.Reply(ctx, rand.New(rand.NewPCG(1, 1)), newQuery("www.example.", dns.TypeA), UDP)
+	if calls != 1 {
+		t.Errorf("%d recursors were asked, want 1", calls)
 	}
 }
 
 // Each alias costs a lookup, and an alias outside of our zones costs a question
 // to a recursor.
-func TestTheNumberOfFollowedAliasesIsBounded(t *testing.T) {
-	src := newMemory()
+func TestAliasFollowingIsLimited(t *testing.T) {
+	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "n1", Address: "10.0.0.1"}, "")
 	for i := range 10 {
 		for _, svc := range []*catalog.Service{
@@ -364,22 +364,22 @@ func TestTheNumberOfFollowedAliasesIsBounded(t *testing.T) {
 			}
 		}
 	}
-	asked := 0
-	cfg := recursing(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
-		asked++
+	calls := 0
+	cfg := configWithRecursors(1, func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {
+		calls++
 		return new(dns.Msg).SetReply(q), nil
 	})
-	r := reply(t, cfg, src, question("chain0.service.consul.", dns.TypeA).SetEdns0(4096, false))
-	if len(r.Answer) != 1+maxTrail {
-		t.Errorf("%d aliases in the answer, want %d:\n%s", len(r.Answer), 1+maxTrail, r)
+	r := mustReply(t, cfg, src, newQuery("chain0.service.consul.", dns.TypeA).SetEdns0(4096, false))
+	if len(r.Answer) != 1+maxAliasChain {
+		t.Errorf("%d aliases in the answer, want %d:\n%s", len(r.Answer), 1+maxAliasChain, r)
 	}
-	r = reply(t, cfg, src, question("out.service.consul.", dns.TypeSRV).SetEdns0(4096, false))
-	if len(r.Answer) != 10 || asked != maxAsked {
-		t.Errorf("%d answers for %d questions to recursors, want 10 for %d", len(r.Answer), asked, maxAsked)
+	r = mustReply(t, cfg, src, newQuery("out.service.consul.", dns.TypeSRV).SetEdns0(4096, false))
+	if len(r.Answer) != 10 || calls != maxRecursorQueries {
+		t.Errorf("%d answers for %d questions to recursors, want 10 for %d", len(r.Answer), calls, maxRecursorQueries)
 	}
 }
 
-func TestSecondsFitTheField(t *testing.T) {
+func TestSecondsClampsToTTLRange(t *testing.T) {
 	for _, test := range []struct{ hours, want int }{{-1, 0}, {1, 3600}, {1 << 20, 1<<31 - 1}} {
 		if got := seconds(time.Duration(test.hours) * time.Hour); int(got) != test.want {
 			t.Errorf("seconds(%d h) = %d, want %d", test.hours, got, test.want)
@@ -389,7 +389,7 @@ func TestSecondsFitTheField(t *testing.T) {
 
 // A TSIG signature is only between a recursor and its client, and miekg/dns
 // does not truncate a message with one.
-func TestASignedReplyIsTruncatedToo(t *testing.T) {
+func TestSignedRecursorReplyIsTruncated(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.Recursion.Servers = []string{"192.0.2.53"}
 	cfg.Recursion.Exchange = func(_ context.Context, q *dns.Msg, _ Transport, _ string) (*dns.Msg, error) {

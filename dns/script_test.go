@@ -33,17 +33,17 @@ import (
 // dig prints the reply. It also checks what must hold for every reply.
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		s := &scripted{t: t, cfg: DefaultConfig(), src: newMemory(), upstream: map[string]upstream{}}
+		s := &scriptRunner{t: t, cfg: DefaultConfig(), src: newMemorySource(), upstream: map[string]upstream{}}
 		s.cfg.NodeName = "agent"
 		s.cfg.Recursion.Exchange = s.exchange
 		return s.run
 	})
 }
 
-type scripted struct {
+type scriptRunner struct {
 	t        *testing.T
 	cfg      Config
-	src      *memory
+	src      *memorySource
 	upstream map[string]upstream
 	log      []string // questions that were sent to recursors
 }
@@ -55,7 +55,7 @@ type upstream struct {
 	rrs              []dns.RR
 }
 
-func (s *scripted) run(c script.Command) string {
+func (s *scriptRunner) run(c script.Command) string {
 	switch c.Verb {
 	case "config":
 		for k, v := range c.Named {
@@ -91,7 +91,7 @@ func (s *scripted) run(c script.Command) string {
 	return ""
 }
 
-func (s *scripted) configure(c script.Command, k, v string) {
+func (s *scriptRunner) configure(c script.Command, k, v string) {
 	switch k {
 	case "domain":
 		s.cfg.Domain = v
@@ -115,7 +115,7 @@ func (s *scripted) configure(c script.Command, k, v string) {
 		s.cfg.SOA.MinTTL = c.Duration(k, 0)
 	case "service-ttl":
 		s.cfg.TTL.Service = map[string]time.Duration{}
-		for name, ttl := range pairs(v) {
+		for name, ttl := range parsePairs(v) {
 			d, err := time.ParseDuration(ttl)
 			if err != nil {
 				s.t.Fatalf("%s: %v", c.Pos, err)
@@ -143,18 +143,18 @@ func numbered(c script.Command, i int) script.Command {
 	return out
 }
 
-// tagOf has the tags of the addresses that a node or a service may have besides
+// addressTags has the tags of the addresses that a node or a service may have besides
 // its own.
-var tagOf = map[string]string{"ipv4": "lan_ipv4", "ipv6": "lan_ipv6", "wan": "wan", "wan6": "wan_ipv6"}
+var addressTags = map[string]string{"ipv4": "lan_ipv4", "ipv6": "lan_ipv6", "wan": "wan", "wan6": "wan_ipv6"}
 
-func (s *scripted) register(c script.Command) {
+func (s *scriptRunner) register(c script.Command) {
 	if c.Verb == "node" {
 		dc := c.Named["dc"]
 		if dc == "" {
 			dc = "dc1"
 		}
-		n := &catalog.Node{Node: c.Arg(0), Address: c.Arg(1), Meta: pairs(c.Named["meta"]), TaggedAddresses: map[string]string{}}
-		for key, tag := range tagOf {
+		n := &catalog.Node{Node: c.Arg(0), Address: c.Arg(1), Meta: parsePairs(c.Named["meta"]), TaggedAddresses: map[string]string{}}
+		for key, tag := range addressTags {
 			if c.Has(key) {
 				n.TaggedAddresses[tag] = c.Named[key]
 			}
@@ -164,9 +164,9 @@ func (s *scripted) register(c script.Command) {
 	}
 	svc := &catalog.Service{ID: c.Named["id"], Service: c.Arg(1), Address: c.Named["address"], Port: c.Int("port", 0),
 		TaggedAddresses: map[string]catalog.ServiceAddress{}}
-	for key, tag := range tagOf {
-		if at, err := netip.ParseAddrPort(c.Named[key]); err == nil {
-			svc.TaggedAddresses[tag] = catalog.ServiceAddress{Address: at.Addr().String(), Port: int(at.Port())}
+	for key, tag := range addressTags {
+		if addrPort, err := netip.ParseAddrPort(c.Named[key]); err == nil {
+			svc.TaggedAddresses[tag] = catalog.ServiceAddress{Address: addrPort.Addr().String(), Port: int(addrPort.Port())}
 		} else if c.Has(key) {
 			svc.TaggedAddresses[tag] = catalog.ServiceAddress{Address: c.Named[key], Port: svc.Port}
 		}
@@ -182,8 +182,8 @@ func (s *scripted) register(c script.Command) {
 	}
 }
 
-// pairs splits "a:1,b:2".
-func pairs(list string) map[string]string {
+// parsePairs splits "a:1,b:2".
+func parsePairs(list string) map[string]string {
 	m := map[string]string{}
 	for _, p := range strings.Split(list, ",") {
 		if k, v, ok := strings.Cut(p, ":"); ok {
@@ -193,14 +193,14 @@ func pairs(list string) map[string]string {
 	return m
 }
 
-func (s *scripted) dig(c script.Command) string {
+func (s *scriptRunner) dig(c script.Command) string {
 	h, err := NewHandler(s.cfg, s.src)
 	if err != nil {
 		return err.Error()
 	}
-	over, args := UDP, c.Args
+	transport, args := UDP, c.Args
 	if args[0] == "@tcp" {
-		over, args = TCP, args[1:]
+		transport, args = TCP, args[1:]
 	}
 	qtype := dns.TypeA
 	if len(args) > 1 {
@@ -215,22 +215,22 @@ func (s *scripted) dig(c script.Command) string {
 	}
 	s.log = nil
 	rng := rand.New(rand.NewPCG(uint64(c.Int("seed", 1)), 0))
-	r := h.Reply(context.Background(), rng, q, over)
-	size := checkReply(s.t, q, r, over)
+	r := h.Reply(context.Background(), rng, q, transport)
+	size := checkReply(s.t, q, r, transport)
 	lines := append(s.log, format(r, size))
 	return strings.Join(lines, "\n")
 }
 
 // checkReply fails the test if r is not a proper reply to q, and returns its
 // size in bytes.
-func checkReply(t testing.TB, q, r *dns.Msg, over Transport) int {
+func checkReply(t testing.TB, q, r *dns.Msg, transport Transport) int {
 	t.Helper()
 	packed, err := r.Pack()
 	if err != nil {
 		t.Fatalf("reply cannot be packed: %v\n%s", err, r)
 	}
 	limit := dns.MaxMsgSize
-	if over == UDP {
+	if transport == UDP {
 		limit = dns.MinMsgSize
 		if opt := q.IsEdns0(); opt != nil {
 			limit = max(limit, int(opt.UDPSize()))
@@ -278,15 +278,15 @@ func format(r *dns.Msg, size int) string {
 	}
 	section("", r.Answer)
 	section("authority", r.Ns)
-	section("additional", endToEnd(r.Extra))
+	section("additional", withoutHopByHop(r.Extra))
 	return b.String()
 }
 
 // exchange plays the recursors.
-func (s *scripted) exchange(_ context.Context, q *dns.Msg, over Transport, server string) (*dns.Msg, error) {
+func (s *scriptRunner) exchange(_ context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
 	u, ok := s.upstream[server]
 	s.log = append(s.log, fmt.Sprintf("asks %s for %s %s over %s", server, q.Question[0].Name,
-		dns.TypeToString[q.Question[0].Qtype], map[Transport]string{UDP: "UDP", TCP: "TCP"}[over]))
+		dns.TypeToString[q.Question[0].Qtype], map[Transport]string{UDP: "UDP", TCP: "TCP"}[transport]))
 	if !ok || u.down {
 		return nil, errors.New("i/o timeout")
 	}
@@ -294,7 +294,7 @@ func (s *scripted) exchange(_ context.Context, q *dns.Msg, over Transport, serve
 		return &dns.Msg{MsgHdr: dns.MsgHdr{Id: q.Id, Response: true, Rcode: dns.RcodeFormatError}}, nil
 	}
 	r := new(dns.Msg).SetRcode(q, u.rcode)
-	r.Truncated = u.tc && over == UDP
+	r.Truncated = u.tc && transport == UDP
 	if !r.Truncated {
 		for _, rr := range u.rrs {
 			if rr.Header().Rrtype == q.Question[0].Qtype && dns.CanonicalName(rr.Header().Name) == dns.CanonicalName(q.Question[0].Name) {
@@ -305,8 +305,8 @@ func (s *scripted) exchange(_ context.Context, q *dns.Msg, over Transport, serve
 	return r, nil
 }
 
-// memory is a Source that searches simple lists.
-type memory struct {
+// memorySource is a Source that searches simple lists.
+type memorySource struct {
 	dcs     map[string]*memoryDC
 	queries *catalog.State // without nodes and services
 	err     error
@@ -319,11 +319,11 @@ type memoryDC struct {
 	err       error // it cannot be reached
 }
 
-func newMemory() *memory {
-	return &memory{queries: catalog.New(), dcs: map[string]*memoryDC{"dc1": {health: map[string][]*catalog.Check{}}}}
+func newMemorySource() *memorySource {
+	return &memorySource{queries: catalog.New(), dcs: map[string]*memoryDC{"dc1": {health: map[string][]*catalog.Check{}}}}
 }
 
-func (m *memory) addNode(dc string, n *catalog.Node, health string) {
+func (m *memorySource) addNode(dc string, n *catalog.Node, health string) {
 	if m.dcs[dc] == nil {
 		m.dcs[dc] = &memoryDC{health: map[string][]*catalog.Check{}}
 	}
@@ -334,24 +334,24 @@ func (m *memory) addNode(dc string, n *catalog.Node, health string) {
 	}
 }
 
-func (m *memory) addService(node string, svc *catalog.Service, health string) error {
+func (m *memorySource) addService(node string, svc *catalog.Service, health string) error {
 	for _, d := range m.dcs {
 		for _, n := range d.nodes {
 			if n.Node != node {
 				continue
 			}
-			in := catalog.Instance{Node: n, Service: svc, Checks: d.health[node]}
+			inst := catalog.Instance{Node: n, Service: svc, Checks: d.health[node]}
 			if health != "" {
-				in.Checks = append(in.Checks[:len(in.Checks):len(in.Checks)], &catalog.Check{Node: node, Status: health})
+				inst.Checks = append(inst.Checks[:len(inst.Checks):len(inst.Checks)], &catalog.Check{Node: node, Status: health})
 			}
-			d.instances = append(d.instances, in)
+			d.instances = append(d.instances, inst)
 			return nil
 		}
 	}
 	return fmt.Errorf("no node %s", node)
 }
 
-func (m *memory) datacenter(dc string) (*memoryDC, error) {
+func (m *memorySource) datacenter(dc string) (*memoryDC, error) {
 	if m.err != nil {
 		return nil, m.err
 	}
@@ -361,7 +361,7 @@ func (m *memory) datacenter(dc string) (*memoryDC, error) {
 	return nil, fmt.Errorf("%w: %s", ErrUnknownDatacenter, dc)
 }
 
-func (m *memory) Node(_ context.Context, dc, name string) (*catalog.Node, error) {
+func (m *memorySource) Node(_ context.Context, dc, name string) (*catalog.Node, error) {
 	d, err := m.datacenter(dc)
 	if err != nil {
 		return nil, err
@@ -374,21 +374,21 @@ func (m *memory) Node(_ context.Context, dc, name string) (*catalog.Node, error)
 	return nil, nil
 }
 
-func (m *memory) Service(_ context.Context, dc, name string) ([]catalog.Instance, error) {
+func (m *memorySource) Service(_ context.Context, dc, name string) ([]catalog.Instance, error) {
 	d, err := m.datacenter(dc)
 	if err != nil {
 		return nil, err
 	}
 	var found []catalog.Instance
-	for _, in := range d.instances {
-		if strings.EqualFold(in.Service.Service, name) {
-			found = append(found, in)
+	for _, inst := range d.instances {
+		if strings.EqualFold(inst.Service.Service, name) {
+			found = append(found, inst)
 		}
 	}
 	return found, nil
 }
 
-func (m *memory) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holders, error) {
+func (m *memorySource) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holders, error) {
 	d, err := m.datacenter(dc)
 	if err != nil {
 		return Holders{}, err
@@ -399,15 +399,15 @@ func (m *memory) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holders
 			found.Nodes = append(found.Nodes, n)
 		}
 	}
-	for _, in := range d.instances {
-		if name := in.Service.Service; in.Service.Address == ip.String() && !slices.Contains(found.Services, name) {
+	for _, inst := range d.instances {
+		if name := inst.Service.Service; inst.Service.Address == ip.String() && !slices.Contains(found.Services, name) {
 			found.Services = append(found.Services, name)
 		}
 	}
 	return found, nil
 }
 
-func (m *memory) Datacenters(context.Context) ([]string, error) {
+func (m *memorySource) Datacenters(context.Context) ([]string, error) {
 	if m.err != nil {
 		return nil, m.err
 	}

@@ -42,15 +42,15 @@ type Server struct {
 	limits  Limits
 	log     *slog.Logger
 
-	seeds seeds
+	rngs rngSource
 
-	working   gate   // questions
-	recursing gate   // exchanges with recursors
-	connected gate   // clients over TCP
-	aside     gate   // their questions about other zones
-	offers    offers // of TCP, to clients over UDP
-	shed      atomic.Uint64
-	times     metric.Distribution
+	querySlots     semaphore // questions
+	recursionSlots semaphore // exchanges with recursors
+	connSlots      semaphore // clients over TCP
+	asyncSlots     semaphore // their questions about other zones
+	offers         offerSet  // of TCP, to clients over UDP
+	shed           atomic.Uint64
+	times          metric.Distribution
 
 	udp     *dns.Server
 	tcp     net.Listener
@@ -61,47 +61,47 @@ type Server struct {
 	stopped     context.Context // ended by stop: give up the current questions
 }
 
-// seeds gives each question its own random source, because goroutines cannot
+// rngSource gives each question its own random source, because goroutines cannot
 // share one.
-type seeds struct {
+type rngSource struct {
 	mu  sync.Mutex
 	rng *rand.Rand // guarded by mu
 }
 
-func (s *seeds) next() *rand.Rand {
+func (s *rngSource) next() *rand.Rand {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return rand.New(rand.NewPCG(s.rng.Uint64(), s.rng.Uint64()))
 }
 
-// A gate limits how many goroutines do something at a time.
-type gate chan struct{}
+// A semaphore limits how many goroutines do something at a time.
+type semaphore chan struct{}
 
-// enter reports whether there is room, and takes it. It never waits.
-func (g gate) enter() bool {
+// tryAcquire reports whether there is room, and takes it. It never waits.
+func (s semaphore) tryAcquire() bool {
 	select {
-	case g <- struct{}{}:
+	case s <- struct{}{}:
 		return true
 	default:
 		return false
 	}
 }
 
-func (g gate) leave() { <-g }
+func (s semaphore) release() { <-s }
 
 // NewServer returns a server that does not listen yet. It asks recursors over
 // the network, unless cfg has its own Exchange. Nobody else may use rng
 // afterwards. The error says what is wrong in cfg.
 func NewServer(cfg Config, src Source, limits Limits, rng *rand.Rand, log *slog.Logger) (*Server, error) {
 	s := &Server{
-		source:    src,
-		limits:    limits,
-		log:       log,
-		seeds:     seeds{rng: rng},
-		working:   make(gate, limits.Queries),
-		recursing: make(gate, limits.Recursions),
-		connected: make(gate, limits.Connections),
-		aside:     make(gate, limits.Recursions),
+		source:         src,
+		limits:         limits,
+		log:            log,
+		rngs:           rngSource{rng: rng},
+		querySlots:     make(semaphore, limits.Queries),
+		recursionSlots: make(semaphore, limits.Recursions),
+		connSlots:      make(semaphore, limits.Connections),
+		asyncSlots:     make(semaphore, limits.Recursions),
 	}
 	if err := s.Configure(cfg); err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (s *Server) Configure(cfg Config) error {
 		share := s.limits.Time / time.Duration(max(1, len(cfg.Recursion.Servers)))
 		cfg.Recursion.Exchange = networkExchange(cfg.Recursion, min(cfg.Recursion.Timeout, share))
 	}
-	cfg.Recursion.Exchange = s.gated(cfg.Recursion.Exchange)
+	cfg.Recursion.Exchange = s.limitRecursions(cfg.Recursion.Exchange)
 	h, err := NewHandler(cfg, s.source)
 	if err == nil {
 		s.handler.Store(h)
@@ -128,16 +128,16 @@ func (s *Server) Configure(cfg Config) error {
 	return err
 }
 
-// gated returns an Exchange that fails at once when too many others wait. So a
+// limitRecursions returns an Exchange that fails at once when too many others wait. So a
 // recursor that is down does not block the questions about our own zone.
-func (s *Server) gated(exchange Exchange) Exchange {
-	return func(ctx context.Context, q *dns.Msg, over Transport, server string) (*dns.Msg, error) {
-		if !s.recursing.enter() {
+func (s *Server) limitRecursions(exchange Exchange) Exchange {
+	return func(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
+		if !s.recursionSlots.tryAcquire() {
 			s.shed.Add(1)
 			return nil, errors.New("dns: too many questions wait for recursors")
 		}
-		defer s.recursing.leave()
-		return exchange(ctx, q, over, server)
+		defer s.recursionSlots.release()
+		return exchange(ctx, q, transport, server)
 	}
 }
 
@@ -160,7 +160,7 @@ func (s *Server) Start(addr string) error {
 func (s *Server) Serve(packets net.PacketConn, listener net.Listener) error {
 	started := make(chan error, 2) // it starts or stops
 	s.tcp = listener
-	s.udp = &dns.Server{PacketConn: packets, Handler: dns.HandlerFunc(s.overUDP), UDPSize: usualUDP,
+	s.udp = &dns.Server{PacketConn: packets, Handler: dns.HandlerFunc(s.serveUDP), UDPSize: udpReceiveSize,
 		NotifyStartedFunc: func() { started <- nil }}
 	s.serving.Go(func() { s.serveTCP(listener) })
 	s.serving.Go(func() {
@@ -205,15 +205,15 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(err, ctx.Err())
 }
 
-// overUDP answers one packet, in its own goroutine.
-func (s *Server) overUDP(w dns.ResponseWriter, q *dns.Msg) {
+// serveUDP answers one packet, in its own goroutine.
+func (s *Server) serveUDP(w dns.ResponseWriter, q *dns.Msg) {
 	from := addrOf(w.RemoteAddr())
-	reply := s.answer(q, UDP, from)
+	reply := s.handleQuery(q, UDP, from)
 	if reply == nil {
 		return
 	}
 	if s.handler.Load().offersTCP(reply) {
-		reply.Truncated = s.offers.first(time.Now(), offerFor(q, from))
+		reply.Truncated = s.offers.add(time.Now(), offerFor(q, from))
 	}
 	if err := w.WriteMsg(reply); err != nil {
 		s.log.Debug("cannot send DNS reply", "to", w.RemoteAddr(), "error", err)
@@ -226,23 +226,23 @@ func addrOf(client net.Addr) netip.Addr {
 	return from.Addr().Unmap()
 }
 
-func (s *Server) answer(q *dns.Msg, t Transport, from netip.Addr) *dns.Msg {
-	if !s.working.enter() {
+func (s *Server) handleQuery(q *dns.Msg, t Transport, from netip.Addr) *dns.Msg {
+	if !s.querySlots.tryAcquire() {
 		s.shed.Add(1)
-		return s.handler.Load().empty(q, dns.RcodeServerFailure)
+		return s.handler.Load().emptyReply(q, dns.RcodeServerFailure)
 	}
-	defer s.working.leave()
+	defer s.querySlots.release()
 	defer s.times.Since(time.Now())
 	ctx, cancel := context.WithTimeout(s.stopped, s.limits.Time)
 	defer cancel()
-	return s.handler.Load().ReplyTo(ctx, s.seeds.next(), q, t, from)
+	return s.handler.Load().ReplyTo(ctx, s.rngs.next(), q, t, from)
 }
 
 // listen opens the same port over both transports. With port 0, the port that
 // the system chooses for UDP may be taken over TCP, so listen tries a few
 // times.
 func listen(addr string) (net.PacketConn, net.Listener, error) {
-	var last error
+	var lastErr error
 	for range 10 {
 		packets, err := net.ListenPacket("udp", addr)
 		if err != nil {
@@ -253,12 +253,12 @@ func listen(addr string) (net.PacketConn, net.Listener, error) {
 			return packets, listener, nil
 		}
 		packets.Close()
-		last = fmt.Errorf("dns: listen on %s over TCP: %w", addr, err)
+		lastErr = fmt.Errorf("dns: listen on %s over TCP: %w", addr, err)
 		if _, port, _ := net.SplitHostPort(addr); port != "0" {
 			break
 		}
 	}
-	return nil, nil, last
+	return nil, nil, lastErr
 }
 
 // networkExchange returns an Exchange with a timeout for each server.
@@ -267,19 +267,19 @@ func networkExchange(r Recursion, timeout time.Duration) Exchange {
 	if dial == nil {
 		dial = network.System.DialContext
 	}
-	return func(ctx context.Context, q *dns.Msg, over Transport, server string) (*dns.Msg, error) {
-		client := &dns.Client{Net: "udp", Timeout: timeout, UDPSize: usualUDP}
-		if over == TCP {
+	return func(ctx context.Context, q *dns.Msg, transport Transport, server string) (*dns.Msg, error) {
+		client := &dns.Client{Net: "udp", Timeout: timeout, UDPSize: udpReceiveSize}
+		if transport == TCP {
 			client.Net = "tcp"
 		}
-		dialing, cancel := context.WithTimeout(ctx, timeout)
+		dialCtx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		conn, err := dial(dialing, client.Net, server)
+		conn, err := dial(dialCtx, client.Net, server)
 		if err != nil {
 			return nil, err
 		}
 		defer conn.Close()
-		reply, _, err := client.ExchangeWithConnContext(ctx, q, &dns.Conn{Conn: conn, UDPSize: usualUDP})
+		reply, _, err := client.ExchangeWithConnContext(ctx, q, &dns.Conn{Conn: conn, UDPSize: udpReceiveSize})
 		return reply, err
 	}
 }

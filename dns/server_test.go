@@ -43,7 +43,7 @@ func startServer(t *testing.T, src Source, change func(*Config, *Limits)) *Serve
 	return s
 }
 
-func ask(t *testing.T, s *Server, network, name string) *dns.Msg {
+func queryServer(t *testing.T, s *Server, network, name string) *dns.Msg {
 	t.Helper()
 	client := &dns.Client{Net: network}
 	r, _, err := client.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeA), s.Addr().String())
@@ -55,35 +55,35 @@ func ask(t *testing.T, s *Server, network, name string) *dns.Msg {
 
 func TestServesBothTransportsOnOnePort(t *testing.T) {
 	s := startServer(t, sampleSource(), nil)
-	if r := ask(t, s, "udp", "web.service.consul."); len(r.Answer) != 3 || r.Truncated {
+	if r := queryServer(t, s, "udp", "web.service.consul."); len(r.Answer) != 3 || r.Truncated {
 		t.Errorf("over UDP: %d answers, tc=%v; want 3 and false", len(r.Answer), r.Truncated)
 	}
-	if r := ask(t, s, "tcp", "web.service.consul."); len(r.Answer) != 20 || r.Truncated {
+	if r := queryServer(t, s, "tcp", "web.service.consul."); len(r.Answer) != 20 || r.Truncated {
 		t.Errorf("over TCP: %d answers, tc=%v; want 20 and false", len(r.Answer), r.Truncated)
 	}
 }
 
-func TestTheLargestPacketsAreSent(t *testing.T) {
+func TestMaximumSizeUDPReplyIsSent(t *testing.T) {
 	s := startServer(t, manyInstances(t, 5000), nil)
 	q := new(dns.Msg).SetQuestion("web.service.consul.", dns.TypeA).SetEdns0(dns.MaxMsgSize, false)
 	r, _, err := new(dns.Client).Exchange(q, s.Addr().String())
-	if err != nil || r.Len() < maxUDP-minRecord || !r.Truncated {
+	if err != nil || r.Len() < maxUDP-minRecordSize || !r.Truncated {
 		t.Errorf("got %d bytes, %v; want %d", r.Len(), err, maxUDP)
 	}
 }
 
 // A resolver over TCP sends questions without waiting for the answers, and
 // keeps the connection (RFC 7766, 6.2.1).
-func TestManyQuestionsOnOneConnection(t *testing.T) {
+func TestPipelinedQueriesOnOneConnection(t *testing.T) {
 	s := startServer(t, sampleSource(), nil)
 	conn, err := dns.Dial("tcp", s.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	const questions = 500
+	const queries = 500
 	waiting := map[uint16]bool{}
-	for id := range uint16(questions) {
+	for id := range uint16(queries) {
 		q := new(dns.Msg).SetQuestion("n1.node.consul.", dns.TypeA)
 		q.Id = id
 		if err := conn.WriteMsg(q); err != nil {
@@ -91,7 +91,7 @@ func TestManyQuestionsOnOneConnection(t *testing.T) {
 		}
 		waiting[id] = true
 	}
-	for range questions {
+	for range queries {
 		r, err := conn.ReadMsg()
 		if err != nil {
 			t.Fatalf("%v, with %d questions unanswered", err, len(waiting))
@@ -119,19 +119,19 @@ func (s *slowSource) Node(ctx context.Context, dc, name string) (*catalog.Node, 
 // Issues 534 and 1535: under overload, every answer came too late. Here,
 // questions beyond the limit are refused at once, and the others get their
 // answers.
-func TestQuestionsBeyondTheLimitAreRefusedAtOnce(t *testing.T) {
+func TestQueriesOverLimitAreRejectedImmediately(t *testing.T) {
 	slow := &slowSource{Source: sampleSource(), arrived: make(chan struct{}, 16), release: make(chan struct{})}
 	s := startServer(t, slow, func(_ *Config, l *Limits) { l.Queries = 2 })
 	var waiting sync.WaitGroup
 	for range 2 {
 		waiting.Go(func() {
-			if r := ask(t, s, "tcp", "n1.node.consul."); r.Rcode != dns.RcodeSuccess {
+			if r := queryServer(t, s, "tcp", "n1.node.consul."); r.Rcode != dns.RcodeSuccess {
 				t.Errorf("question within the limit got %s", dns.RcodeToString[r.Rcode])
 			}
 		})
 		<-slow.arrived
 	}
-	if r := ask(t, s, "udp", "n1.node.consul."); r.Rcode != dns.RcodeServerFailure {
+	if r := queryServer(t, s, "udp", "n1.node.consul."); r.Rcode != dns.RcodeServerFailure {
 		t.Errorf("question beyond the limit got %s, want SERVFAIL", dns.RcodeToString[r.Rcode])
 	}
 	if got := s.Shed(); got != 1 {
@@ -140,13 +140,13 @@ func TestQuestionsBeyondTheLimitAreRefusedAtOnce(t *testing.T) {
 	close(slow.release)
 	waiting.Wait()
 	for range 3 {
-		if r := ask(t, s, "udp", "n1.node.consul."); r.Rcode != dns.RcodeSuccess {
+		if r := queryServer(t, s, "udp", "n1.node.consul."); r.Rcode != dns.RcodeSuccess {
 			t.Errorf("question after the rush got %s", dns.RcodeToString[r.Rcode])
 		}
 	}
 }
 
-func TestSlowRecursorsLeaveRoomForOurZone(t *testing.T) {
+func TestSlowRecursorsDoNotBlockLocalZone(t *testing.T) {
 	arrived, release := make(chan struct{}, 16), make(chan struct{})
 	s := startServer(t, sampleSource(), func(c *Config, l *Limits) {
 		l.Queries, l.Recursions = 3, 1
@@ -159,27 +159,27 @@ func TestSlowRecursorsLeaveRoomForOurZone(t *testing.T) {
 	})
 	var waiting sync.WaitGroup
 	waiting.Go(func() {
-		if r := ask(t, s, "udp", "www.example.com."); r.Rcode != dns.RcodeSuccess {
+		if r := queryServer(t, s, "udp", "www.example.com."); r.Rcode != dns.RcodeSuccess {
 			t.Errorf("first recursion got %s", dns.RcodeToString[r.Rcode])
 		}
 	})
 	<-arrived
-	if r := ask(t, s, "udp", "www.example.com."); r.Rcode != dns.RcodeServerFailure {
+	if r := queryServer(t, s, "udp", "www.example.com."); r.Rcode != dns.RcodeServerFailure {
 		t.Errorf("second recursion got %s, want SERVFAIL", dns.RcodeToString[r.Rcode])
 	}
-	if r := ask(t, s, "udp", "n1.node.consul."); len(r.Answer) != 1 {
+	if r := queryServer(t, s, "udp", "n1.node.consul."); len(r.Answer) != 1 {
 		t.Errorf("our own zone is not answered: %v", r)
 	}
 	close(release)
 	waiting.Wait()
 	for range 2 {
-		if r := ask(t, s, "udp", "www.example.com."); r.Rcode != dns.RcodeSuccess {
+		if r := queryServer(t, s, "udp", "www.example.com."); r.Rcode != dns.RcodeSuccess {
 			t.Errorf("recursion after the rush got %s", dns.RcodeToString[r.Rcode])
 		}
 	}
 }
 
-func TestConnectionsBeyondTheLimitAreClosed(t *testing.T) {
+func TestConnectionsOverLimitAreClosed(t *testing.T) {
 	s := startServer(t, sampleSource(), func(_ *Config, l *Limits) { l.Connections = 1 })
 	first, err := dns.Dial("tcp", s.Addr().String())
 	if err != nil {
@@ -207,8 +207,8 @@ func TestConnectionsBeyondTheLimitAreClosed(t *testing.T) {
 		t.Errorf("the first connection suffered: %v", err)
 	}
 	first.Close()
-	s.connected <- struct{}{} // there is room again
-	s.connected.leave()
+	s.connSlots <- struct{}{} // there is room again
+	s.connSlots.release()
 	third, err := dns.Dial("tcp", s.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -221,7 +221,7 @@ func TestConnectionsBeyondTheLimitAreClosed(t *testing.T) {
 
 // A question that waits for a recursor does not delay others on the same
 // connection.
-func TestAnswersOverTCPAreSentWhenTheyAreKnown(t *testing.T) {
+func TestTCPRepliesAreSentOutOfOrder(t *testing.T) {
 	release := make(chan struct{})
 	s := startServer(t, sampleSource(), func(c *Config, _ *Limits) {
 		c.Recursion.Servers = []string{"192.0.2.53"}
@@ -235,9 +235,9 @@ func TestAnswersOverTCPAreSentWhenTheyAreKnown(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	messages := &dns.Conn{Conn: conn}
+	dnsConn := &dns.Conn{Conn: conn}
 	for _, name := range []string{"www.example.com.", "n1.node.consul."} {
-		if err := messages.WriteMsg(new(dns.Msg).SetQuestion(name, dns.TypeA)); err != nil {
+		if err := dnsConn.WriteMsg(new(dns.Msg).SetQuestion(name, dns.TypeA)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -246,7 +246,7 @@ func TestAnswersOverTCPAreSentWhenTheyAreKnown(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"n1.node.consul.", "www.example.com."} {
-		r, err := messages.ReadMsg()
+		r, err := dnsConn.ReadMsg()
 		if err != nil || r.Question[0].Name != want {
 			t.Fatalf("got %v, %v; want the answer on %s", r, err, want)
 		}
@@ -257,16 +257,16 @@ func TestAnswersOverTCPAreSentWhenTheyAreKnown(t *testing.T) {
 }
 
 // A crowded source counts the concurrent questions.
-type crowdedSource struct {
+type concurrencySource struct {
 	Source
-	now, most atomic.Int64
+	active, peak atomic.Int64
 }
 
-func (s *crowdedSource) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
-	if n := s.now.Add(1); n > s.most.Load() {
-		s.most.Store(n)
+func (s *concurrencySource) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
+	if n := s.active.Add(1); n > s.peak.Load() {
+		s.peak.Store(n)
 	}
-	defer s.now.Add(-1)
+	defer s.active.Add(-1)
 	for range 10 {
 		runtime.Gosched() // let the others come
 	}
@@ -275,31 +275,31 @@ func (s *crowdedSource) Node(ctx context.Context, dc, name string) (*catalog.Nod
 
 // An answer can have 64 KB, so a client that sends many questions and reads
 // nothing must not make the server keep many answers.
-func TestAClientHasAtMostOneAnswerInMemory(t *testing.T) {
-	src := &crowdedSource{Source: sampleSource()}
+func TestLocalQueriesOnOneConnectionRunSerially(t *testing.T) {
+	src := &concurrencySource{Source: sampleSource()}
 	s := startServer(t, src, nil)
 	conn, err := dns.Dial("tcp", s.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	const questions = 200
-	for range questions {
+	const queries = 200
+	for range queries {
 		if err := conn.WriteMsg(new(dns.Msg).SetQuestion("n1.node.consul.", dns.TypeA)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for range questions {
+	for range queries {
 		if _, err := conn.ReadMsg(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if most := src.most.Load(); most != 1 {
-		t.Errorf("%d questions of one client were at work together", most)
+	if peak := src.peak.Load(); peak != 1 {
+		t.Errorf("%d questions of one client were at work together", peak)
 	}
 }
 
-func TestAMalformedMessageOverTCPIsAFormatError(t *testing.T) {
+func TestMalformedTCPMessageIsFormatError(t *testing.T) {
 	s := startServer(t, sampleSource(), nil)
 	conn, err := dns.Dial("tcp", s.Addr().String())
 	if err != nil {
@@ -322,14 +322,14 @@ func TestAMalformedMessageOverTCPIsAFormatError(t *testing.T) {
 
 // A client that does not read its answers loses its connection after a while.
 // Otherwise a few such clients could lock out all others.
-func TestAClientThatDoesNotReadLosesItsConnection(t *testing.T) {
+func TestClientThatDoesNotReadIsDisconnected(t *testing.T) {
 	testdepth.SkipIfShort(t, "it fills the buffers of a real socket")
-	many := &ready{Source: newMemory()} // so that answers are long
+	src := &fixedSource{Source: newMemorySource()} // so that answers are long
 	for i := range 4000 {
 		node := &catalog.Node{Node: fmt.Sprint("n", i), Address: fmt.Sprintf("10.0.%d.%d", i/256, i%256)}
-		many.instances = append(many.instances, catalog.Instance{Node: node, Service: &catalog.Service{Service: "web"}})
+		src.instances = append(src.instances, catalog.Instance{Node: node, Service: &catalog.Service{Service: "web"}})
 	}
-	s := startServer(t, many, func(_ *Config, l *Limits) { l.Time = 100 * time.Millisecond })
+	s := startServer(t, src, func(_ *Config, l *Limits) { l.Time = 100 * time.Millisecond })
 	conn, err := net.Dial("tcp", s.Addr().String())
 	if err != nil {
 		t.Fatal(err)
@@ -340,18 +340,18 @@ func TestAClientThatDoesNotReadLosesItsConnection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	question := append(binary.BigEndian.AppendUint16(nil, uint16(len(packed))), packed...)
+	frame := append(binary.BigEndian.AppendUint16(nil, uint16(len(packed))), packed...)
 	_ = conn.SetWriteDeadline(time.Now().Add(2 * time.Minute))
 	for err == nil {
-		_, err = conn.Write(question)
+		_, err = conn.Write(frame)
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("the connection is open after two minutes")
 	}
 }
 
-// TestRecursionOverTheNetwork asks a server that asks a second one.
-func TestRecursionOverTheNetwork(t *testing.T) {
+// TestRecursionOverNetwork asks a server that asks a second one.
+func TestRecursionOverNetwork(t *testing.T) {
 	upstream := startServer(t, sampleSource(), func(c *Config, _ *Limits) {
 		c.Domain, c.UDP.Truncate = "example.", true
 	})
@@ -359,21 +359,21 @@ func TestRecursionOverTheNetwork(t *testing.T) {
 		c.Recursion.Servers = []string{upstream.Addr().String()}
 	})
 	for _, network := range []string{"udp", "tcp"} {
-		r := ask(t, s, network, "n1.node.example.")
+		r := queryServer(t, s, network, "n1.node.example.")
 		if len(r.Answer) != 1 || r.Authoritative || !r.RecursionAvailable {
 			t.Errorf("over %s: %v", network, r)
 		}
 	}
-	if r := ask(t, s, "udp", "web.service.example."); !r.Truncated || len(r.Answer) != 3 {
+	if r := queryServer(t, s, "udp", "web.service.example."); !r.Truncated || len(r.Answer) != 3 {
 		t.Errorf("TC of the upstream is lost: %v", r)
 	}
 }
 
 // A service whose address is a host name has all addresses of that name, even
 // if they do not fit into the recursor's first answer.
-func TestAnAliasHasAllOfItsAddresses(t *testing.T) {
+func TestAliasResolvesToAllAddresses(t *testing.T) {
 	upstream := startServer(t, manyInstances(t, 200), func(c *Config, _ *Limits) { c.Domain = "example." })
-	src := newMemory()
+	src := newMemorySource()
 	src.addNode("dc1", &catalog.Node{Node: "lb", Address: "web.service.example"}, "")
 	s := startServer(t, src, func(c *Config, _ *Limits) { c.Recursion.Servers = []string{upstream.Addr().String()} })
 	q := new(dns.Msg).SetQuestion("lb.node.consul.", dns.TypeA).SetEdns0(8192, false)
@@ -384,7 +384,7 @@ func TestAnAliasHasAllOfItsAddresses(t *testing.T) {
 }
 
 // Even if all other recursors are down, there must be time to ask the last one.
-func TestThereIsTimeForTheLastRecursor(t *testing.T) {
+func TestLastRecursorIsTriedBeforeTimeout(t *testing.T) {
 	upstream := startServer(t, sampleSource(), func(c *Config, _ *Limits) { c.Domain = "example." })
 	s := startServer(t, sampleSource(), func(c *Config, l *Limits) {
 		for range 3 {
@@ -398,12 +398,12 @@ func TestThereIsTimeForTheLastRecursor(t *testing.T) {
 		c.Recursion.Servers = append(c.Recursion.Servers, upstream.Addr().String())
 		c.Recursion.Timeout, l.Time = 600*time.Millisecond, 1200*time.Millisecond
 	})
-	if r := ask(t, s, "udp", "n1.node.example."); len(r.Answer) != 1 {
+	if r := queryServer(t, s, "udp", "n1.node.example."); len(r.Answer) != 1 {
 		t.Errorf("got %v", r)
 	}
 }
 
-func TestMalformedPacketsAreNotAnsweredAndDoNoHarm(t *testing.T) {
+func TestServerSurvivesMalformedPackets(t *testing.T) {
 	s := startServer(t, sampleSource(), nil)
 	conn, err := net.Dial("udp", s.Addr().String())
 	if err != nil {
@@ -415,12 +415,12 @@ func TestMalformedPacketsAreNotAnsweredAndDoNoHarm(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if r := ask(t, s, "udp", "n1.node.consul."); len(r.Answer) != 1 {
+	if r := queryServer(t, s, "udp", "n1.node.consul."); len(r.Answer) != 1 {
 		t.Errorf("no answer after malformed packets: %v", r)
 	}
 }
 
-func TestStartSaysWhichAddressIsTaken(t *testing.T) {
+func TestStartFailsIfAddressIsInUse(t *testing.T) {
 	s := startServer(t, sampleSource(), nil)
 	other, err := NewServer(DefaultConfig(), sampleSource(), DefaultLimits(), rand.New(rand.NewPCG(1, 1)), slog.New(slog.DiscardHandler))
 	if err != nil {

@@ -11,10 +11,10 @@ import (
 	"praetor/internal/address"
 )
 
-// service answers for a service: with its addresses, its addresses and ports,
+// serviceRecords answers for a service: with its addresses, its addresses and ports,
 // or the metadata of its nodes. A service without a healthy instance does not
 // exist, as in Consul.
-func (l *lookup) service(ctx context.Context, dc string, t target) ([]record, error) {
+func (l *lookup) serviceRecords(ctx context.Context, dc string, t target) ([]record, error) {
 	name, tag := t.name, t.tag
 	all, err := l.h.src.Service(ctx, dc, name)
 	if err != nil {
@@ -22,81 +22,81 @@ func (l *lookup) service(ctx context.Context, dc string, t target) ([]record, er
 	}
 	// Unhealthy instances count here: when the last one for UDP fails, its
 	// clients must not get the ports for TCP.
-	if t.udp && slices.ContainsFunc(all, func(in catalog.Instance) bool { return hasTag(&in, "udp") }) {
+	if t.udp && slices.ContainsFunc(all, func(inst catalog.Instance) bool { return hasTag(&inst, "udp") }) {
 		tag = "udp"
 	}
-	live := l.healthyInstances(all, tag)
-	if len(live) == 0 {
+	healthy := l.healthyInstances(all, tag)
+	if len(healthy) == 0 {
 		return nil, errNoName
 	}
-	return l.instances(ctx, dc, live, seconds(l.h.cfg.TTL.lookupTTL(name))), nil
+	return l.instanceRecords(ctx, dc, healthy, seconds(l.h.cfg.TTL.lookupTTL(name))), nil
 }
 
-// instances answers with the given instances. ttl is in seconds.
-func (l *lookup) instances(ctx context.Context, dc string, live []*catalog.Instance, ttl uint32) []record {
-	l.cut.answers = l.cut.instances
+// instanceRecords answers with the given instances. ttl is in seconds.
+func (l *lookup) instanceRecords(ctx context.Context, dc string, healthy []*catalog.Instance, ttl uint32) []record {
+	l.limits.answers = l.limits.instances
 	switch l.qtype {
 	case dns.TypeSRV:
-		l.cut.answers = min(l.cut.answers, l.cut.size/minServer)
-		return l.srvRecords(ctx, dc, live, ttl)
+		l.limits.answers = min(l.limits.answers, l.limits.size/minSRVSize)
+		return l.srvRecords(ctx, dc, healthy, ttl)
 	case dns.TypeTXT:
-		return l.metaRecords(live, ttl)
+		return l.metaRecords(healthy, ttl)
 	case dns.TypeANY:
-		return append(l.addresses(ctx, live, ttl), l.metaRecords(live, ttl)...)
+		return append(l.addressRecords(ctx, healthy, ttl), l.metaRecords(healthy, ttl)...)
 	}
-	return l.addresses(ctx, live, ttl)
+	return l.addressRecords(ctx, healthy, ttl)
 }
 
-// addresses returns each address of the instances once. If none has an IP
+// addressRecords returns each address of the instances once. If none has an IP
 // address, but one has a host name, the answer is an alias for that name. A
 // name can have only one CNAME, and no other records beside it (RFC 1034,
 // 3.6.2).
-func (l *lookup) addresses(ctx context.Context, live []*catalog.Instance, ttl uint32) []record {
-	most := l.room()
+func (l *lookup) addressRecords(ctx context.Context, healthy []*catalog.Instance, ttl uint32) []record {
+	maxRecords := l.recordsNeeded()
 	if limit := l.h.cfg.Instances.MostAddresses; limit > 0 {
-		most = min(most, limit)
+		maxRecords = min(maxRecords, limit)
 	}
-	found := make([]record, 0, min(len(live), most))
+	found := make([]record, 0, min(len(healthy), maxRecords))
 	seen := make(map[netip.Addr]bool)
 	alias := ""
-	for in := range l.shuffled(live) {
-		at := l.addressesOf(in)
-		if !at.HasIP() {
-			alias = at.Main.Address
+	for inst := range l.shuffled(healthy) {
+		addrs := l.addressesOf(inst)
+		if !addrs.HasIP() {
+			alias = addrs.Main.Address
 		}
-		for _, ip := range at.IPs {
-			if ip.IsValid() && !seen[ip.Addr()] && len(found) < most {
+		for _, ip := range addrs.IPs {
+			if ip.IsValid() && !seen[ip.Addr()] && len(found) < maxRecords {
 				seen[ip.Addr()] = true
 				found = append(found, l.ip(ip.Addr(), ttl)...)
 			}
 		}
-		if len(found) >= most {
+		if len(found) >= maxRecords {
 			break
 		}
 	}
 	if len(seen) == 0 && alias != "" {
-		return l.host(ctx, alias, ttl)
+		return l.aliasRecords(ctx, alias, ttl)
 	}
 	return found
 }
 
 // addressesOf returns the addresses of the instance. If its own address is the
 // name in the question, it would be an alias of itself, so the node's count.
-func (l *lookup) addressesOf(in *catalog.Instance) address.Set {
-	s := in.Service
-	at := address.OfService(s.Address, s.Port, s.TaggedAddresses, l.outside)
-	if own := at.Main.Address; own != "" && !at.HasIP() && dns.CanonicalName(own) == dns.CanonicalName(l.owner) {
-		at.Main.Address = ""
+func (l *lookup) addressesOf(inst *catalog.Instance) address.Set {
+	s := inst.Service
+	addrs := address.OfService(s.Address, s.Port, s.TaggedAddresses, l.useWAN)
+	if host := addrs.Main.Address; host != "" && !addrs.HasIP() && dns.CanonicalName(host) == dns.CanonicalName(l.owner) {
+		addrs.Main.Address = ""
 	}
-	return at.OnNode(l.nodeAddresses(in.Node))
+	return addrs.OnNode(l.nodeAddresses(inst.Node))
 }
 
 func (l *lookup) nodeAddresses(n *catalog.Node) address.Set {
-	return address.OfNode(n.Address, n.TaggedAddresses, l.outside)
+	return address.OfNode(n.Address, n.TaggedAddresses, l.useWAN)
 }
 
-// A place is where an instance listens.
-type place struct {
+// A endpoint is where an instance listens.
+type endpoint struct {
 	target string
 	port   uint16
 	ips    [2]netip.Addr // of the target; both are invalid for a host name
@@ -104,24 +104,24 @@ type place struct {
 
 // srvRecords returns an SRV record (RFC 2782) for each place where an instance
 // listens, with the addresses of its target.
-func (l *lookup) srvRecords(ctx context.Context, dc string, live []*catalog.Instance, ttl uint32) []record {
-	found := make([]record, 0, min(len(live), l.room()))
-	places := make(map[place]bool)
-	targets := make(map[string]bool)
-	for in := range l.shuffled(live) {
-		for _, p := range l.placesOf(dc, in) {
-			if p.target == "" || places[p] {
+func (l *lookup) srvRecords(ctx context.Context, dc string, healthy []*catalog.Instance, ttl uint32) []record {
+	found := make([]record, 0, min(len(healthy), l.recordsNeeded()))
+	seenEndpoints := make(map[endpoint]bool)
+	seenTargets := make(map[string]bool)
+	for inst := range l.shuffled(healthy) {
+		for _, ep := range l.endpointsOf(dc, inst) {
+			if ep.target == "" || seenEndpoints[ep] {
 				continue
 			}
-			places[p] = true
-			srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, ttl), Priority: 1, Weight: weight(in), Port: p.port, Target: p.target}
+			seenEndpoints[ep] = true
+			srv := &dns.SRV{Hdr: header(l.owner, dns.TypeSRV, ttl), Priority: 1, Weight: weight(inst), Port: ep.port, Target: ep.target}
 			rec := record{answer: []dns.RR{srv}}
-			if !targets[p.target] {
-				targets[p.target] = true
-				rec.addrs = l.targetAddrs(ctx, p, ttl)
-				rec.meta = l.metaOf(p.target, in.Node, ttl)
+			if !seenTargets[ep.target] {
+				seenTargets[ep.target] = true
+				rec.addrs = l.targetAddrs(ctx, ep, ttl)
+				rec.meta = l.metaFunc(ep.target, inst.Node, ttl)
 			}
-			if found = append(found, rec); len(found) >= l.room() {
+			if found = append(found, rec); len(found) >= l.recordsNeeded() {
 				return found
 			}
 		}
@@ -129,65 +129,67 @@ func (l *lookup) srvRecords(ctx context.Context, dc string, live []*catalog.Inst
 	return found
 }
 
-// placesOf returns the places of an instance; an unused one has no target. The
+// endpointsOf returns the places of an instance; an unused one has no target. The
 // targets resolve to exactly the instance's addresses. So the node's name is the
 // target only if the node has the same addresses. Otherwise each address is a
 // place of its own, because a name below "addr" stands for one address.
-func (l *lookup) placesOf(dc string, in *catalog.Instance) (places [2]place) {
-	at := l.addressesOf(in)
-	if !at.HasIP() {
-		if target, ok := nameOf(at.Main.Address); ok {
-			places[0] = place{target: target, port: uint16(at.Main.Port)}
+func (l *lookup) endpointsOf(dc string, inst *catalog.Instance) (endpoints [2]endpoint) {
+	addrs := l.addressesOf(inst)
+	if !addrs.HasIP() {
+		if target, ok := toFQDN(addrs.Main.Address); ok {
+			endpoints[0] = endpoint{target: target, port: uint16(addrs.Main.Port)}
 		}
-		return places
+		return endpoints
 	}
-	v4, v6 := at.IPs[0], at.IPs[1]
-	onePort := !v4.IsValid() || !v6.IsValid() || v4.Port() == v6.Port()
-	if ips := ipsOf(at); onePort && ips == ipsOf(l.nodeAddresses(in.Node)) {
-		if target, ok := hostFQDN(in.Node.Node, "node", dc, l.zone); ok {
-			return [2]place{{target, max(v4.Port(), v6.Port()), ips}}
+	v4, v6 := addrs.IPs[0], addrs.IPs[1]
+	samePort := !v4.IsValid() || !v6.IsValid() || v4.Port() == v6.Port()
+	if ips := ipsOf(addrs); samePort && ips == ipsOf(l.nodeAddresses(inst.Node)) {
+		if target, ok := hostFQDN(inst.Node.Node, "node", dc, l.zone); ok {
+			return [2]endpoint{{target, max(v4.Port(), v6.Port()), ips}}
 		}
 	}
-	for i, ip := range at.IPs {
+	for i, ip := range addrs.IPs {
 		if ip.IsValid() {
-			places[i] = place{addrFQDN(ip.Addr(), dc, l.zone), ip.Port(), [2]netip.Addr{ip.Addr()}}
+			endpoints[i] = endpoint{addrFQDN(ip.Addr(), dc, l.zone), ip.Port(), [2]netip.Addr{ip.Addr()}}
 		}
 	}
-	return places
+	return endpoints
 }
 
-func ipsOf(at address.Set) [2]netip.Addr { return [2]netip.Addr{at.IPs[0].Addr(), at.IPs[1].Addr()} }
+func ipsOf(addrs address.Set) [2]netip.Addr {
+	return [2]netip.Addr{addrs.IPs[0].Addr(), addrs.IPs[1].Addr()}
+}
 
 // targetAddrs returns the addresses of a place's target. For a host name this
 // costs a question, so the caller asks only once for each target.
-func (l *lookup) targetAddrs(ctx context.Context, p place, ttl uint32) (addrs []dns.RR) {
-	for _, ip := range p.ips {
+func (l *lookup) targetAddrs(ctx context.Context, ep endpoint, ttl uint32) (addrs []dns.RR) {
+	for _, ip := range ep.ips {
 		if ip.IsValid() {
-			addrs = append(addrs, ipRRs(p.target, ip, ttl)...)
+			addrs = append(addrs, ipRRs(ep.target, ip, ttl)...)
 		}
 	}
 	if addrs != nil {
 		return addrs
 	}
-	for _, f := range l.follow(ctx, p.target) {
+	for _, f := range l.followAlias(ctx, ep.target) {
 		addrs = append(addrs, f.answer...)
 	}
 	return addrs
 }
 
 // metaRecords returns the metadata of each node once.
-func (l *lookup) metaRecords(live []*catalog.Instance, ttl uint32) []record {
+func (l *lookup) metaRecords(healthy []*catalog.Instance, ttl uint32) []record {
 	var found []record
 	seen := make(map[string]bool)
-	for in := range l.shuffled(live) {
-		if seen[in.Node.Node] {
+	for inst := range l.shuffled(healthy) {
+		if seen[inst.Node.Node] {
 			continue
 		}
-		seen[in.Node.Node] = true
-		if rrs := metaRRs(l.owner, in.Node, ttl); len(rrs) > 0 {
+		seen[inst.Node.Node] = true
+		if rrs := metaRRs(l.owner, inst.Node, ttl); len(rrs) > 0 {
 			found = append(found, record{answer: rrs})
 		}
-		if len(found) >= l.room() {
+		if len(found) >= l.recordsNeeded() {
 			break
 		}
 	}

@@ -30,7 +30,7 @@ func SnapshotSource(state func() *catalog.State, dc string) Source {
 
 // Node returns the node with that name, or nil if there is none.
 func (s *Snapshot) Node(_ context.Context, dc, name string) (*catalog.Node, error) {
-	if err := s.own(dc); err != nil {
+	if err := s.checkDatacenter(dc); err != nil {
 		return nil, err
 	}
 	n, _ := s.State().Node(name, nil)
@@ -39,16 +39,16 @@ func (s *Snapshot) Node(_ context.Context, dc, name string) (*catalog.Node, erro
 
 // Service returns all instances of the service.
 func (s *Snapshot) Service(_ context.Context, dc, name string) ([]catalog.Instance, error) {
-	if err := s.own(dc); err != nil {
+	if err := s.checkDatacenter(dc); err != nil {
 		return nil, err
 	}
-	in, _ := s.State().Instances(name, nil)
-	return in, nil
+	instances, _ := s.State().Instances(name, nil)
+	return instances, nil
 }
 
 // ByAddress returns the nodes and services with that address.
 func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holders, error) {
-	if err := s.own(dc); err != nil {
+	if err := s.checkDatacenter(dc); err != nil {
 		return Holders{}, err
 	}
 	state := s.State()
@@ -60,8 +60,8 @@ func (s *Snapshot) ByAddress(_ context.Context, dc string, ip netip.Addr) (Holde
 }
 
 // Query executes the prepared query with that name, or a template that matches it.
-func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, who catalog.Asker) (*QueryAnswer, error) {
-	if err := s.own(dc); err != nil {
+func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, client catalog.Asker) (*QueryAnswer, error) {
+	if err := s.checkDatacenter(dc); err != nil {
 		return nil, err
 	}
 	state := s.State()
@@ -76,7 +76,7 @@ func (s *Snapshot) Query(ctx context.Context, rng *rand.Rand, dc, name string, w
 	if s.Elsewhere != nil {
 		elsewhere = s.Elsewhere(ctx)
 	}
-	return &QueryAnswer{q.Service.Service, q.DNS, state.Execute(q, who, elsewhere, rng)}, nil
+	return &QueryAnswer{q.Service.Service, q.DNS, state.Execute(q, client, elsewhere, rng)}, nil
 }
 
 // Datacenters returns only the source's own datacenter.
@@ -84,7 +84,7 @@ func (s *Snapshot) Datacenters(context.Context) ([]string, error) {
 	return []string{s.Datacenter}, nil
 }
 
-func (s *Snapshot) own(dc string) error {
+func (s *Snapshot) checkDatacenter(dc string) error {
 	if !strings.EqualFold(dc, s.Datacenter) {
 		return fmt.Errorf("%w: %s", ErrUnknownDatacenter, dc)
 	}

@@ -11,9 +11,9 @@ import (
 	"praetor/catalog"
 )
 
-// TestSnapshotSourceAnswersFromTheLatestState asks a real catalog before and
+// TestSnapshotSourceUsesLatestState asks a real catalog before and
 // after an instance fails.
-func TestSnapshotSourceAnswersFromTheLatestState(t *testing.T) {
+func TestSnapshotSourceUsesLatestState(t *testing.T) {
 	state := catalog.New()
 	index := uint64(0)
 	register := func(r catalog.Registration) {
@@ -40,13 +40,13 @@ func TestSnapshotSourceAnswersFromTheLatestState(t *testing.T) {
 		{"web.service.dc1.consul.", dns.TypeSRV, "1 1 80 N1.node.dc1.consul."},
 		{"1.0.0.10.in-addr.arpa.", dns.TypePTR, "N1.node.dc1.consul."},
 	} {
-		r := reply(t, DefaultConfig(), src, question(test.name, test.qtype))
+		r := mustReply(t, DefaultConfig(), src, newQuery(test.name, test.qtype))
 		if got := answerData(r); !slices.Equal(got, []string{test.want}) {
 			t.Errorf("%s: got %v, want %s", test.name, got, test.want)
 		}
 	}
 	for _, name := range []string{"n2.node.consul.", "db.service.consul.", "web.service.dc2.consul.", "service.dc2.consul."} {
-		if r := reply(t, DefaultConfig(), src, question(name, dns.TypeA)); r.Rcode != dns.RcodeNameError {
+		if r := mustReply(t, DefaultConfig(), src, newQuery(name, dns.TypeA)); r.Rcode != dns.RcodeNameError {
 			t.Errorf("%s: %s, want NXDOMAIN", name, dns.RcodeToString[r.Rcode])
 		}
 	}
@@ -54,12 +54,12 @@ func TestSnapshotSourceAnswersFromTheLatestState(t *testing.T) {
 	register(catalog.Registration{Node: node, Checks: []catalog.Check{
 		{Node: "N1", CheckID: catalog.SerfHealth, Status: catalog.Critical},
 	}})
-	if r := reply(t, DefaultConfig(), src, question("web.service.consul.", dns.TypeA)); len(r.Answer) != 0 {
+	if r := mustReply(t, DefaultConfig(), src, newQuery("web.service.consul.", dns.TypeA)); len(r.Answer) != 0 {
 		t.Errorf("an instance on a failed node is answered:\n%s", r)
 	}
 }
 
-func TestCaseDoesNotMatterInADatacentersName(t *testing.T) {
+func TestDatacenterNamesAreCaseInsensitive(t *testing.T) {
 	src := SnapshotSource(catalog.New, "DC1")
 	for _, dc := range []string{"dc1", "DC1"} {
 		if _, err := src.Service(t.Context(), dc, "web"); err != nil {
@@ -74,13 +74,13 @@ func TestCaseDoesNotMatterInADatacentersName(t *testing.T) {
 	for name, want := range map[string]int{
 		"service.dc1.consul.": dns.RcodeSuccess, "service.dc9.consul.": dns.RcodeSuccess, "service.dc2.consul.": dns.RcodeNameError,
 	} {
-		if r := reply(t, cfg, src, question(name, dns.TypeA)); r.Rcode != want {
+		if r := mustReply(t, cfg, src, newQuery(name, dns.TypeA)); r.Rcode != want {
 			t.Errorf("%s: %s, want %s", name, dns.RcodeToString[r.Rcode], dns.RcodeToString[want])
 		}
 	}
 }
 
-func TestAQueryFailsOverFromASnapshot(t *testing.T) {
+func TestSnapshotQueryFailsOver(t *testing.T) {
 	txn := catalog.New().Txn()
 	q := &catalog.Query{ID: "q", Name: "db", Service: catalog.ServiceQuery{
 		Service: "db", Failover: catalog.QueryFailover{Datacenters: []string{"dc3", "dc2"}}}}
@@ -89,7 +89,7 @@ func TestAQueryFailsOverFromASnapshot(t *testing.T) {
 	}
 	state := txn.Commit()
 	src := &Snapshot{State: func() *catalog.State { return state }, Datacenter: "dc1"}
-	if r := reply(t, DefaultConfig(), src, question("db.query.consul.", dns.TypeSRV)); r.Rcode != dns.RcodeNameError {
+	if r := mustReply(t, DefaultConfig(), src, newQuery("db.query.consul.", dns.TypeSRV)); r.Rcode != dns.RcodeNameError {
 		t.Errorf("alone: %s, want NXDOMAIN", dns.RcodeToString[r.Rcode])
 	}
 	reachable := true
@@ -101,12 +101,12 @@ func TestAQueryFailsOverFromASnapshot(t *testing.T) {
 			return []catalog.Instance{{Node: &catalog.Node{Node: "n9", Address: "10.2.0.9"}, Service: &catalog.Service{Service: "db", Port: 5432}}}, nil
 		}}
 	}
-	r := reply(t, DefaultConfig(), src, question("db.query.consul.", dns.TypeSRV))
+	r := mustReply(t, DefaultConfig(), src, newQuery("db.query.consul.", dns.TypeSRV))
 	if got := answerData(r); !slices.Equal(got, []string{"1 1 5432 n9.node.dc2.consul."}) {
 		t.Errorf("with dc2: %v", got)
 	}
 	reachable = false
-	if r := reply(t, DefaultConfig(), src, question("db.query.consul.", dns.TypeSRV)); r.Rcode != dns.RcodeServerFailure {
+	if r := mustReply(t, DefaultConfig(), src, newQuery("db.query.consul.", dns.TypeSRV)); r.Rcode != dns.RcodeServerFailure {
 		t.Errorf("when nobody answers: %s, want SERVFAIL", dns.RcodeToString[r.Rcode])
 	}
 }

@@ -22,15 +22,15 @@ import (
 // root is the folder of the repository, seen from this one.
 const root = ".."
 
-var builtIn string // the folder of the programs, "" while there are none
+var binDir string // the folder of the programs, "" while there are none
 
 // programs builds the programs when the first page needs them.
 var programs = sync.OnceValues(func() (map[string]string, error) {
 	var err error
-	if builtIn, err = os.MkdirTemp("", "praetor-docs-"); err != nil {
+	if binDir, err = os.MkdirTemp("", "praetor-docs-"); err != nil {
 		return nil, err
 	}
-	return build(root, builtIn)
+	return buildPrograms(root, binDir)
 })
 
 // tools are what pages use besides our programs. The test plays them, so that
@@ -51,23 +51,23 @@ func TestMain(m *testing.M) {
 	// are cores. An explicit -parallel overrides this default.
 	flag.Set("test.parallel", fmt.Sprint(max(4, runtime.GOMAXPROCS(0))))
 	code := m.Run()
-	if builtIn != "" {
-		os.RemoveAll(builtIn)
+	if binDir != "" {
+		os.RemoveAll(binDir)
 	}
 	os.Exit(code)
 }
 
-// pages returns the files of the book, of the manual and of the reference, and the
+// listPages returns the files of the book, of the manual and of the reference, and the
 // README of the repository.
-func pages(t *testing.T) []string {
+func listPages(t *testing.T) []string {
 	t.Helper()
 	var files []string
-	for _, folder := range []string{"*.md", "manual/*.md", "reference/*.md"} {
-		list, err := filepath.Glob(folder)
-		if err != nil || len(list) == 0 {
-			t.Fatalf("no pages %s: %v", folder, err)
+	for _, pattern := range []string{"*.md", "manual/*.md", "reference/*.md"} {
+		matches, err := filepath.Glob(pattern)
+		if err != nil || len(matches) == 0 {
+			t.Fatalf("no pages %s: %v", pattern, err)
 		}
-		files = append(files, list...)
+		files = append(files, matches...)
 	}
 	if readme := filepath.Join(root, "README.md"); fileExists(readme) {
 		files = append(files, readme)
@@ -93,21 +93,21 @@ func TestBook(t *testing.T) {
 	var mu sync.Mutex // guards tally
 	tally := map[string][]string{}
 	t.Cleanup(func() { checkTally(t, tally) })
-	book := t
-	for _, file := range pages(t) {
+	parent := t
+	for _, file := range listPages(t) {
 		t.Run(strings.TrimSuffix(file, ".md"), func(t *testing.T) {
 			if !script.Rewriting() { // a rewrite records whatever it sees, so keep the machine quiet
 				t.Parallel()
 			}
-			patience := maxRun
-			if book.Failed() { // the outcome is known, and the rest of the list is wanted soon
-				patience = 5 * time.Second
+			pollTimeout := commandTimeout
+			if parent.Failed() { // the outcome is known, and the rest of the list is wanted soon
+				pollTimeout = 5 * time.Second
 			}
 			p, err := readPage(file)
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := &checker{t: t, root: root, rewrite: script.Rewriting(), patience: patience, bin: programs, tally: map[string][]string{}}
+			c := &checker{t: t, root: root, rewrite: script.Rewriting(), pollTimeout: pollTimeout, bin: programs, tally: map[string][]string{}}
 			c.static = !c.rewrite && testdepth.Pick(true, slices.Contains(slowPages, file), false)
 			for _, problem := range c.checkPage(p) {
 				t.Error(problem)
@@ -119,8 +119,8 @@ func TestBook(t *testing.T) {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			for what, blocks := range c.tally {
-				tally[what] = append(tally[what], blocks...)
+			for category, blocks := range c.tally {
+				tally[category] = append(tally[category], blocks...)
 			}
 		})
 	}
@@ -128,33 +128,33 @@ func TestBook(t *testing.T) {
 
 // checkTally logs how the blocks were checked and limits those that never run.
 func checkTally(t *testing.T, tally map[string][]string) {
-	for _, what := range slices.Sorted(maps.Keys(tally)) {
-		t.Logf("%d blocks: %s", len(tally[what]), what)
+	for _, category := range slices.Sorted(maps.Keys(tally)) {
+		t.Logf("%d blocks: %s", len(tally[category]), category)
 	}
 	// What is not run may be wrong, so there is little of it, and it is known.
-	for _, pos := range tally[shown] {
-		t.Logf("%s: %s", pos, shown)
+	for _, pos := range tally[tallyNotRun] {
+		t.Logf("%s: %s", pos, tallyNotRun)
 	}
-	if n, most := len(tally[shown]), 5+len(tally[compared])/10; n > most {
-		t.Errorf("%d blocks are shown but never run, at most %d may be", n, most)
+	if n, limit := len(tally[tallyNotRun]), 5+len(tally[tallyCompared])/10; n > limit {
+		t.Errorf("%d blocks are shown but never run, at most %d may be", n, limit)
 	}
 }
 
-// TestEveryFigureIsShown finds pictures that no page shows any more: nothing
+// TestNoUnusedFigures finds pictures that no page shows any more: nothing
 // would notice that they are stale.
-func TestEveryFigureIsShown(t *testing.T) {
+func TestNoUnusedFigures(t *testing.T) {
 	files, err := filepath.Glob("figures/*")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, file := range pages(t) {
+	for _, file := range listPages(t) {
 		p, err := readPage(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		shown, _ := figures(p)
+		used, _ := findFigures(p)
 		files = slices.DeleteFunc(files, func(name string) bool {
-			return slices.ContainsFunc(shown, func(f figure) bool { return f.name == name })
+			return slices.ContainsFunc(used, func(f figure) bool { return f.name == name })
 		})
 	}
 	for _, name := range files {
@@ -165,11 +165,11 @@ func TestEveryFigureIsShown(t *testing.T) {
 // chapterLine is a line of the contents, with or without a link.
 var chapterLine = regexp.MustCompile(`^(\d+)\. (?:\[([^\]]+)\]\(([^)]+)\)|([^—(]+?)) — (.+)$`)
 
-const unwritten = "*(not written yet)*"
+const unwrittenSuffix = "*(not written yet)*"
 
-// TestContentsListTheChapters compares the contents with the files: chapter N
+// TestContentsMatchChapterFiles compares the contents with the files: chapter N
 // is the file NN-name.md, and one that has no file says so.
-func TestContentsListTheChapters(t *testing.T) {
+func TestContentsMatchChapterFiles(t *testing.T) {
 	p, err := readPage("README.md")
 	if err != nil {
 		t.Fatal(err)
@@ -186,7 +186,7 @@ func TestContentsListTheChapters(t *testing.T) {
 // checkContents returns what is wrong with the contents, given the files of
 // the chapters.
 func checkContents(p *page, chapters []string) (problems []string) {
-	left := slices.Clone(chapters)
+	unlisted := slices.Clone(chapters)
 	next := 1
 	for i, line := range p.prose() {
 		m := chapterLine.FindStringSubmatch(line)
@@ -199,23 +199,23 @@ func checkContents(p *page, chapters []string) (problems []string) {
 		if m[1] != fmt.Sprint(next) {
 			fail("chapter %s, expected %d", m[1], next)
 		}
-		at := slices.IndexFunc(left, func(f string) bool { return strings.HasPrefix(f, fmt.Sprintf("%02d-", next)) })
-		says := strings.HasSuffix(line, unwritten)
+		idx := slices.IndexFunc(unlisted, func(f string) bool { return strings.HasPrefix(f, fmt.Sprintf("%02d-", next)) })
+		markedUnwritten := strings.HasSuffix(line, unwrittenSuffix)
 		switch {
-		case at < 0 && !says:
-			fail("chapter %d has no file, so its line shall end in %s", next, unwritten)
-		case at >= 0 && (says || m[3] != left[at]):
-			fail("chapter %d is %s, but is not linked to as written", next, left[at])
+		case idx < 0 && !markedUnwritten:
+			fail("chapter %d has no file, so its line shall end in %s", next, unwrittenSuffix)
+		case idx >= 0 && (markedUnwritten || m[3] != unlisted[idx]):
+			fail("chapter %d is %s, but is not linked to as written", next, unlisted[idx])
 		}
-		if at >= 0 {
-			left = slices.Delete(left, at, at+1)
+		if idx >= 0 {
+			unlisted = slices.Delete(unlisted, idx, idx+1)
 		}
 		next++
 	}
 	if next == 1 {
 		problems = append(problems, p.file+": no chapter is listed")
 	}
-	for _, f := range left {
+	for _, f := range unlisted {
 		problems = append(problems, f+": the contents do not list this chapter")
 	}
 	return problems

@@ -40,16 +40,16 @@ func (c *checker) caption(p *page, b *block) string {
 // checkCaptions compares the line above each block with its caption, or writes it.
 func (c *checker) checkCaptions(p *page) (problems []string) {
 	for _, b := range p.blocks {
-		want, at := c.caption(p, b), b.first-2
-		if want == "" || at >= 0 && p.lines[at] == want {
+		want, idx := c.caption(p, b), b.first-2
+		if want == "" || idx >= 0 && p.lines[idx] == want {
 			continue
 		}
 		switch {
 		case !c.rewrite:
 			problems = append(problems, fmt.Sprintf("%s: above the block must stand %s; -rewrite writes it", b.pos, want))
-		case at >= 0 && captionLine.MatchString(p.lines[at]):
-			p.lines[at] = want
-		case at >= 0 && p.lines[at] != "":
+		case idx >= 0 && captionLine.MatchString(p.lines[idx]):
+			p.lines[idx] = want
+		case idx >= 0 && p.lines[idx] != "":
 			b.above = []string{"", want}
 		default:
 			b.above = []string{want}

@@ -15,23 +15,23 @@ import (
 
 // A checker checks the pages below one root folder.
 type checker struct {
-	t        testing.TB
-	root     string                            // of the source that excerpts name
-	rewrite  bool                              // refresh the pages instead of complaining
-	static   bool                              // check only what needs no program: excerpts, captions and links
-	patience time.Duration                     // for an answer to become what the page shows
-	bin      func() (map[string]string, error) // builds the programs that pages run
-	tally    map[string][]string               // the blocks by what was done with them
+	t           testing.TB
+	root        string                            // of the source that excerpts name
+	rewrite     bool                              // refresh the pages instead of complaining
+	static      bool                              // check only what needs no program: excerpts, captions and links
+	pollTimeout time.Duration                     // for an answer to become what the page shows
+	bin         func() (map[string]string, error) // builds the programs that pages run
+	tally       map[string][]string               // the blocks by what was done with them
 }
 
 // What is done with a block; the keys of a tally.
 const (
-	compared = "compared with what it shows"
-	saved    = "saved as a file for the commands"
-	drawn    = "figures, drawn again"
-	named    = "commands that are not run, but exist"
-	shown    = "shown but never run"
-	plain    = "plain text"
+	tallyCompared = "compared with what it shows"
+	tallySaved    = "saved as a file for the commands"
+	tallyFigure   = "figures, drawn again"
+	tallyExists   = "commands that are not run, but exist"
+	tallyNotRun   = "shown but never run"
+	tallyPlain    = "plain text"
 )
 
 // plainKinds are the words that may stand alone behind a fence; they only tell
@@ -42,7 +42,7 @@ var plainKinds = []string{"", "text", "json", "hcl", "yaml", "markdown", "go"}
 // blocks and figures if asked to, and returns what is wrong.
 func (c *checker) checkPage(p *page) (problems []string) {
 	c.t.Helper()
-	figs, problems := figures(p)
+	figs, problems := findFigures(p)
 	if c.static {
 		figs = nil
 	}
@@ -52,23 +52,23 @@ func (c *checker) checkPage(p *page) (problems []string) {
 		if err != nil {
 			return append(problems, err.Error())
 		}
-		sh = newShell(c.t, bin, c.patience)
+		sh = newShell(c.t, bin, c.pollTimeout)
 	}
-	if sh != nil && !chapter.MatchString(p.file) && !slices.ContainsFunc(p.blocks, startsAgent) {
+	if sh != nil && !chapterFile.MatchString(p.file) && !slices.ContainsFunc(p.blocks, startsAgent) {
 		if _, _, err := sh.run(defaultAgent); err != nil {
 			return append(problems, err.Error())
 		}
 	}
 	for _, b := range p.blocks {
-		what, err := c.checkBlock(b, sh)
+		category, err := c.checkBlock(b, sh)
 		if err != nil {
 			problems = append(problems, b.pos+": "+err.Error())
 		}
-		c.tally[what] = append(c.tally[what], b.pos)
+		c.tally[category] = append(c.tally[category], b.pos)
 	}
 	if sh != nil && slices.ContainsFunc(p.blocks, startsAgent) {
-		if left, err := sh.left(); err != nil || len(left) > 0 {
-			problems = append(problems, fmt.Sprintf("%s: agents that still run at the end keep those of the next page from starting: %q %v", p.file, left, err))
+		if running, err := sh.runningJobs(); err != nil || len(running) > 0 {
+			problems = append(problems, fmt.Sprintf("%s: agents that still run at the end keep those of the next page from starting: %q %v", p.file, running, err))
 		}
 	}
 	problems = append(problems, c.checkCaptions(p)...)
@@ -76,23 +76,23 @@ func (c *checker) checkPage(p *page) (problems []string) {
 		if err := c.checkFigure(p, f, sh); err != nil && !errors.Is(err, errNotPlanted) {
 			problems = append(problems, f.pos+": "+err.Error())
 		}
-		c.tally[drawn] = append(c.tally[drawn], f.pos)
+		c.tally[tallyFigure] = append(c.tally[tallyFigure], f.pos)
 	}
-	for i, line := range inProse(p) {
-		for _, err := range c.checkNames(fmt.Sprintf("%s:%d", p.file, i+1), []string{line}) {
+	for i, line := range codeSpansByLine(p) {
+		for _, err := range c.checkCommandsExist(fmt.Sprintf("%s:%d", p.file, i+1), []string{line}) {
 			problems = append(problems, err.Error())
 		}
 	}
 	return append(problems, checkLinks(p)...)
 }
 
-// chapter is the file of a chapter. Its reader starts what it needs, and the pages
+// chapterFile is the file of a chapter. Its reader starts what it needs, and the pages
 // of the manual and of the reference have an agent that runs.
-var chapter = regexp.MustCompile(`^[0-9][0-9]-`)
+var chapterFile = regexp.MustCompile(`^[0-9][0-9]-`)
 
 // startsAgent reports whether a block has a command that runs in the background.
 func startsAgent(b *block) bool {
-	return b.kind == "console" && !b.has("show") && slices.ContainsFunc(b.body, func(line string) bool { return strings.HasSuffix(line, " &") })
+	return b.kind == "console" && !b.hasArg("show") && slices.ContainsFunc(b.body, func(line string) bool { return strings.HasSuffix(line, " &") })
 }
 
 func needsShell(b *block) bool {
@@ -100,37 +100,37 @@ func needsShell(b *block) bool {
 }
 
 // checkBlock checks one block by its kind.
-func (c *checker) checkBlock(b *block, sh *shell) (what string, err error) {
+func (c *checker) checkBlock(b *block, sh *shell) (category string, err error) {
 	switch {
-	case b.kind == "console" && b.has("show"):
-		return shown, nil
+	case b.kind == "console" && b.hasArg("show"):
+		return tallyNotRun, nil
 	case c.static && b.kind == "console":
-		return compared, nil
+		return tallyCompared, nil
 	case c.static && needsShell(b):
-		return saved, nil
+		return tallySaved, nil
 	case b.kind == "console":
-		return compared, c.checkConsole(b, sh)
+		return tallyCompared, c.checkConsole(b, sh)
 	case b.option("file") != "":
-		return saved, sh.saveFile(b.option("file"), b.body)
-	case b.kind == "sh", b.kind == "" && hasNames(b.body):
-		return named, errors.Join(c.checkNames("commands", b.body)...)
+		return tallySaved, sh.saveFile(b.option("file"), b.body)
+	case b.kind == "sh", b.kind == "" && mentionsCommands(b.body):
+		return tallyExists, errors.Join(c.checkCommandsExist("commands", b.body)...)
 	case len(b.args) > 0:
 		body, err := checkExcerpt(c.root, b, c.rewrite)
 		if err == nil {
 			b.body = body
 		}
-		return compared, err
+		return tallyCompared, err
 	case b.kind == "go":
-		return plain, checkSnippet(b)
+		return tallyPlain, checkSnippet(b)
 	case !slices.Contains(plainKinds, b.kind):
-		return plain, fmt.Errorf("%q is no kind of block", b.kind)
+		return tallyPlain, fmt.Errorf("%q is no kind of block", b.kind)
 	}
-	return plain, nil
+	return tallyPlain, nil
 }
 
-// simulates finds a run of the simulator. Its output is the same every time, and
+// simRunCommand finds a run of the simulator. Its output is the same every time, and
 // its exit code tells whether a rule was broken.
-var simulates = regexp.MustCompile(`^(PRAETOR_PLANTED=\S+ )?(sim|planted) run `)
+var simRunCommand = regexp.MustCompile(`^(PRAETOR_PLANTED=\S+ )?(sim|planted) run `)
 
 // checkConsole plays the commands of a block in order. A page that shows how a
 // rule breaks says so by the word "fails", since the line that tells may be left
@@ -140,12 +140,12 @@ func (c *checker) checkConsole(b *block, sh *shell) error {
 	if err != nil {
 		return err
 	}
-	var failed []error
+	var errs []error
 	for i := range cmds {
 		cmd := &cmds[i]
-		fail := func(err error) { failed = append(failed, fmt.Errorf("%s: %w", cmd.line, err)) }
-		if m := plantedIn.FindStringSubmatch(cmd.line); m != nil {
-			if err := plant(m[1]); err != nil {
+		fail := func(err error) { errs = append(errs, fmt.Errorf("%s: %w", cmd.line, err)) }
+		if m := plantedBugEnv.FindStringSubmatch(cmd.line); m != nil {
+			if err := preparePlantedBug(m[1]); err != nil {
 				if !errors.Is(err, errNotPlanted) {
 					fail(err)
 				}
@@ -153,26 +153,26 @@ func (c *checker) checkConsole(b *block, sh *shell) error {
 			}
 		}
 		style := consoleStyle
-		out, code, err := sh.play(*cmd, c.rewrite)
-		if err == nil && simulates.MatchString(cmd.line) {
-			if style = simStyle; b.has("fails") != (code != 0) {
-				err = fmt.Errorf("the run must fail: %v; it ended with %d:\n%s", b.has("fails"), code, strings.Join(out, "\n"))
+		out, code, err := sh.runCommand(*cmd, c.rewrite)
+		if err == nil && simRunCommand.MatchString(cmd.line) {
+			if style = simStyle; b.hasArg("fails") != (code != 0) {
+				err = fmt.Errorf("the run must fail: %v; it ended with %d:\n%s", b.hasArg("fails"), code, strings.Join(out, "\n"))
 			}
 		}
 		if err == nil {
-			cmd.output, err = style.refreshed(cmd.output, out, c.rewrite)
+			cmd.output, err = style.refresh(cmd.output, out, c.rewrite)
 		}
 		if err != nil {
 			fail(err)
 		}
 	}
 	b.body = formatConsole(cmds)
-	return errors.Join(failed...)
+	return errors.Join(errs...)
 }
 
-// build builds the programs that pages run, into dir. The test itself is curl and
+// buildPrograms builds the programs that pages run, into dir. The test itself is curl and
 // dig there, see TestMain.
-func build(root, dir string) (map[string]string, error) {
+func buildPrograms(root, dir string) (map[string]string, error) {
 	bin := map[string]string{}
 	for _, name := range []string{"praetor", "sim"} {
 		bin[name] = filepath.Join(dir, name)

@@ -14,12 +14,12 @@ import (
 // maxBody is the most of an answer that curl reads: pages show little.
 const maxBody = 1 << 20
 
-// A request is what the arguments of curl ask for.
-type request struct {
-	method, url, data string
-	hasData, include  bool
-	header            []string // "Name: value"
-	output            string   // the file that the answer goes to, or ""
+// A curlRequest is what the arguments of curl ask for.
+type curlRequest struct {
+	method, url, data    string
+	hasData, showHeaders bool
+	header               []string // "Name: value"
+	output               string   // the file that the answer goes to, or ""
 }
 
 // curl does what curl does with these arguments: -s, -i, -I, -X METHOD, -d DATA,
@@ -61,7 +61,7 @@ func curl(ctx context.Context, args []string) (out string, err error) {
 	if r.output != "" {
 		return "", os.WriteFile(r.output, body, 0o644)
 	}
-	if r.include {
+	if r.showHeaders {
 		out = fmt.Sprintf("%s %s\n", resp.Proto, resp.Status)
 		for _, k := range slices.Sorted(maps.Keys(resp.Header)) {
 			if k != "Connection" {
@@ -73,8 +73,8 @@ func curl(ctx context.Context, args []string) (out string, err error) {
 	return out + string(body), nil
 }
 
-func parseCurl(args []string) (request, error) {
-	r := request{method: http.MethodGet}
+func parseCurl(args []string) (curlRequest, error) {
+	r := curlRequest{method: http.MethodGet}
 	method := ""
 	for i := 0; i < len(args); i++ {
 		a, value := args[i], ""
@@ -87,9 +87,9 @@ func parseCurl(args []string) (request, error) {
 		switch {
 		case a == "-s":
 		case a == "-i":
-			r.include = true
+			r.showHeaders = true
 		case a == "-I":
-			r.include, r.method = true, http.MethodHead
+			r.showHeaders, r.method = true, http.MethodHead
 		case a == "-X":
 			method = value
 		case a == "-H":

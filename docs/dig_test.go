@@ -10,19 +10,19 @@ import (
 	"github.com/miekg/dns"
 )
 
-// A query is what the arguments of dig ask for.
-type query struct {
+// A digQuery is what the arguments of dig ask for.
+type digQuery struct {
 	server, port string
 	name         string
 	qtype        uint16
 	short        bool // +short: the data of the answers only
 	tcp          bool // +tcp: not UDP
-	ignore       bool // +ignore: do not ask again over TCP if TC is set
+	ignoreTC     bool // +ignore: do not ask again over TCP if TC is set
 	noEDNS       bool // +noedns: as the resolvers of old ask
 }
 
-// digSize is the size that dig says it can take over UDP.
-const digSize = 1232
+// digUDPSize is the size that dig says it can take over UDP.
+const digUDPSize = 1232
 
 // dig does what dig does with these arguments: @SERVER, -p PORT, NAME, TYPE,
 // +short, +tcp, +ignore and +noedns. It leaves out the banner and the
@@ -34,27 +34,27 @@ func dig(ctx context.Context, args []string) (string, error) {
 	}
 	m := new(dns.Msg).SetQuestion(dns.Fqdn(q.name), q.qtype)
 	if !q.noEDNS {
-		m.SetEdns0(digSize, false)
+		m.SetEdns0(digUDPSize, false)
 	}
 	r, err := q.exchange(ctx, m, q.tcp)
 	if err != nil {
 		return "", err
 	}
 	out := ""
-	if r.Truncated && !q.tcp && !q.ignore {
+	if r.Truncated && !q.tcp && !q.ignoreTC {
 		out = ";; Truncated, retrying in TCP mode.\n"
 		if r, err = q.exchange(ctx, m, true); err != nil {
 			return "", err
 		}
 	}
 	if q.short {
-		return out + digShort(r), nil
+		return out + formatDigShort(r), nil
 	}
-	return out + digLong(r), nil
+	return out + formatDigLong(r), nil
 }
 
-func (q query) exchange(ctx context.Context, m *dns.Msg, tcp bool) (*dns.Msg, error) {
-	client := &dns.Client{Timeout: maxRun}
+func (q digQuery) exchange(ctx context.Context, m *dns.Msg, tcp bool) (*dns.Msg, error) {
+	client := &dns.Client{Timeout: commandTimeout}
 	if tcp {
 		client.Net = "tcp"
 	}
@@ -62,8 +62,8 @@ func (q query) exchange(ctx context.Context, m *dns.Msg, tcp bool) (*dns.Msg, er
 	return r, err
 }
 
-func parseDig(args []string) (query, error) {
-	q := query{port: "53", qtype: dns.TypeA}
+func parseDig(args []string) (digQuery, error) {
+	q := digQuery{port: "53", qtype: dns.TypeA}
 	for i := 0; i < len(args); i++ {
 		a := args[i]
 		qtype, isType := dns.StringToType[strings.ToUpper(a)]
@@ -78,7 +78,7 @@ func parseDig(args []string) (query, error) {
 		case a == "+tcp":
 			q.tcp = true
 		case a == "+ignore":
-			q.ignore = true
+			q.ignoreTC = true
 		case a == "+noedns":
 			q.noEDNS = true
 		case strings.HasPrefix(a, "+") || strings.HasPrefix(a, "-"):
@@ -97,7 +97,7 @@ func parseDig(args []string) (query, error) {
 	return q, nil
 }
 
-func digShort(r *dns.Msg) string {
+func formatDigShort(r *dns.Msg) string {
 	var out []string
 	for _, rr := range r.Answer {
 		out = append(out, strings.TrimPrefix(rr.String(), rr.Header().String()))
@@ -106,7 +106,7 @@ func digShort(r *dns.Msg) string {
 	return strings.Join(out, "\n")
 }
 
-func digLong(r *dns.Msg) string {
+func formatDigLong(r *dns.Msg) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, ";; ->>HEADER<<- opcode: %s, status: %s, id: %d\n", dns.OpcodeToString[r.Opcode], dns.RcodeToString[r.Rcode], r.Id)
 	b.WriteString(";; flags: qr")
@@ -131,13 +131,13 @@ func digLong(r *dns.Msg) string {
 	for _, q := range r.Question {
 		b.WriteString(q.String() + "\n")
 	}
-	digSection(&b, "ANSWER", r.Answer)
-	digSection(&b, "AUTHORITY", r.Ns)
-	digSection(&b, "ADDITIONAL", r.Extra)
+	writeDigSection(&b, "ANSWER", r.Answer)
+	writeDigSection(&b, "AUTHORITY", r.Ns)
+	writeDigSection(&b, "ADDITIONAL", r.Extra)
 	return b.String()
 }
 
-func digSection(b *strings.Builder, name string, rrs []dns.RR) {
+func writeDigSection(b *strings.Builder, name string, rrs []dns.RR) {
 	var out []string
 	for _, rr := range rrs {
 		if rr.Header().Rrtype != dns.TypeOPT {

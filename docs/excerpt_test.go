@@ -17,8 +17,8 @@ const maxExcerpt = 25
 
 // The marks for lines that are left out.
 const (
-	goMark   = "// ..."
-	textMark = "..."
+	goEllipsis   = "// ..."
+	textEllipsis = "..."
 )
 
 // checkExcerpt compares a block that shows a part of the source with the
@@ -31,7 +31,7 @@ func checkExcerpt(root string, b *block, rewrite bool) ([]string, error) {
 		if len(b.args) < 2 {
 			return nil, fmt.Errorf("an excerpt names a file and a definition: go %s NAME", b.args[0])
 		}
-		want, err = definition(root, b.args[0], b.args[1], b.has("+doc"))
+		want, err = findDefinition(root, b.args[0], b.args[1], b.hasArg("+doc"))
 	} else {
 		s = fileStyle
 		want, err = fileLines(root, b.args[0])
@@ -39,12 +39,12 @@ func checkExcerpt(root string, b *block, rewrite bool) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	body, err := s.refreshed(b.body, want, rewrite)
+	body, err := s.refresh(b.body, want, rewrite)
 	if err != nil {
 		return nil, err
 	}
 	if len(body) > maxExcerpt {
-		return nil, fmt.Errorf("the excerpt has %d lines, at most %d; leave some out with a line %q", len(body), maxExcerpt, s.mark)
+		return nil, fmt.Errorf("the excerpt has %d lines, at most %d; leave some out with a line %q", len(body), maxExcerpt, s.ellipsis)
 	}
 	return body, nil
 }
@@ -57,10 +57,10 @@ func fileLines(root, file string) ([]string, error) {
 	return strings.Split(strings.TrimRight(string(text), "\n"), "\n"), nil
 }
 
-// definition returns the lines of a definition in a Go file: of a function
+// findDefinition returns the lines of a definition in a Go file: of a function
 // (Append), a method ((*Log).Append or Log.Append), a type, or the group of
 // constants or variables that holds the name. doc includes its comment.
-func definition(root, file, name string, doc bool) ([]string, error) {
+func findDefinition(root, file, name string, withDoc bool) ([]string, error) {
 	src, err := os.ReadFile(filepath.Join(root, file))
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func definition(root, file, name string, doc bool) ([]string, error) {
 				continue
 			}
 			from := def.node.Pos()
-			if doc && def.doc != nil {
+			if withDoc && def.doc != nil {
 				from = def.doc.Pos()
 			}
 			lines := strings.Split(string(src), "\n")
@@ -100,7 +100,7 @@ func definitionsIn(d ast.Decl) []def {
 	case *ast.FuncDecl:
 		return []def{{names: funcNames(d), node: d, doc: d.Doc}}
 	case *ast.GenDecl:
-		whole := def{node: d, doc: d.Doc}
+		group := def{node: d, doc: d.Doc}
 		var types []def
 		for _, spec := range d.Specs {
 			switch s := spec.(type) {
@@ -108,14 +108,14 @@ func definitionsIn(d ast.Decl) []def {
 				types = append(types, def{names: []string{s.Name.Name}, node: s, doc: s.Doc})
 			case *ast.ValueSpec:
 				for _, n := range s.Names {
-					whole.names = append(whole.names, n.Name)
+					group.names = append(group.names, n.Name)
 				}
 			}
 		}
 		if d.Tok == token.TYPE && !d.Lparen.IsValid() {
 			types[0].node, types[0].doc = d, d.Doc // with the word "type"
 		}
-		return append(types, whole)
+		return append(types, group)
 	}
 	return nil
 }
@@ -125,9 +125,9 @@ func funcNames(d *ast.FuncDecl) []string {
 	if d.Recv == nil || len(d.Recv.List) == 0 {
 		return []string{d.Name.Name}
 	}
-	recv, star := d.Recv.List[0].Type, false
+	recv, isPointer := d.Recv.List[0].Type, false
 	if p, ok := recv.(*ast.StarExpr); ok {
-		recv, star = p.X, true
+		recv, isPointer = p.X, true
 	}
 	switch generic := recv.(type) {
 	case *ast.IndexExpr:
@@ -140,7 +140,7 @@ func funcNames(d *ast.FuncDecl) []string {
 		return nil
 	}
 	names := []string{id.Name + "." + d.Name.Name}
-	if star {
+	if isPointer {
 		names = append([]string{"(*" + id.Name + ")." + d.Name.Name}, names...)
 	}
 	return names

@@ -25,18 +25,18 @@ var (
 //	<!-- go run ./cmd/sim run first-light -seed 1 -svg docs/figures/first-light.svg -->
 //	![What the picture shows.](figures/first-light.svg)
 type figure struct {
-	pos  string   // "file:line" of the picture
-	name string   // its file, seen from the page
-	bug  string   // that the simulator has; "" for none
-	args []string // of sim run, without -svg
-	logs string   // the script whose logs are drawn in place of a run; args are the columns
+	pos        string   // "file:line" of the picture
+	name       string   // its file, seen from the page
+	bug        string   // that the simulator has; "" for none
+	args       []string // of sim run, without -svg
+	logsScript string   // the script whose logs are drawn in place of a run; args are the columns
 }
 
-// figures returns the figures of a page. A picture whose command is missing, or
+// findFigures returns the figures of a page. A picture whose command is missing, or
 // draws something else, and a command whose picture is missing, are errors.
-func figures(p *page) (fs []figure, problems []string) {
+func findFigures(p *page) (figs []figure, problems []string) {
 	prose := p.prose()
-	drawn, bug, logs := "", "", "" // of the command on the line before
+	wantImage, bug, logsScript := "", "", "" // of the command on the line before
 	var args []string
 	for i, line := range prose {
 		fail := func(format string, args ...any) {
@@ -44,23 +44,23 @@ func figures(p *page) (fs []figure, problems []string) {
 		}
 		m := figureLine.FindStringSubmatch(line)
 		switch {
-		case m == nil && drawn != "":
-			fail("the picture %s does not stand below the command that draws it", drawn)
+		case m == nil && wantImage != "":
+			fail("the picture %s does not stand below the command that draws it", wantImage)
 		case m == nil && strings.Contains(inlineCode.ReplaceAllString(line, ""), "](figures/"):
 			fail("a figure is a line ![what it shows](figures/NAME.svg) below the command that draws it")
-		case m != nil && m[1] != drawn:
+		case m != nil && m[1] != wantImage:
 			fail("above %s shall stand <!-- go run ./cmd/sim run ... -svg docs/%s -->", m[1], m[1])
 		case m != nil:
-			fs = append(fs, figure{fmt.Sprintf("%s:%d", p.file, i+1), m[1], bug, args, logs})
+			figs = append(figs, figure{fmt.Sprintf("%s:%d", p.file, i+1), m[1], bug, args, logsScript})
 		}
-		drawn = ""
+		wantImage = ""
 		if m := figureCommand.FindStringSubmatch(line); m != nil {
-			bug, args, drawn, logs = m[1], strings.Fields(m[2]), m[3], ""
+			bug, args, wantImage, logsScript = m[1], strings.Fields(m[2]), m[3], ""
 		} else if m := logsCommand.FindStringSubmatch(line); m != nil {
-			logs, args, drawn, bug = m[1], strings.Fields(m[2]), m[3], ""
+			logsScript, args, wantImage, bug = m[1], strings.Fields(m[2]), m[3], ""
 		}
 	}
-	return fs, problems
+	return figs, problems
 }
 
 // TestFigures draws the figures without the commands of their pages. With -rewrite it
@@ -74,16 +74,16 @@ func TestFigures(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &checker{t: t, root: root, rewrite: script.Rewriting()}
-	for _, file := range pages(t) {
+	for _, file := range listPages(t) {
 		p, err := readPage(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		figs, _ := figures(p) // TestBook reports the problems
+		figs, _ := findFigures(p) // TestBook reports the problems
 		if len(figs) == 0 {
 			continue
 		}
-		sh := newShell(t, bin, maxRun)
+		sh := newShell(t, bin, commandTimeout)
 		for _, b := range p.blocks {
 			if name := b.option("file"); name != "" {
 				if err := sh.saveFile(name, b.body); err != nil {
@@ -102,51 +102,51 @@ func TestFigures(t *testing.T) {
 // checkFigure draws a figure and compares it with the file, or refreshes that.
 // A run that fails is drawn as well, up to where it failed.
 func (c *checker) checkFigure(p *page, f figure, sh *shell) error {
-	now, err := f.draw(sh)
+	generated, err := f.draw(sh)
 	if err != nil {
 		return fmt.Errorf("figure %s: %w", f.name, err)
 	}
-	if err := legible(now); err != nil {
+	if err := checkLegible(generated); err != nil {
 		return fmt.Errorf("figure %s: %w", f.name, err)
 	}
 	file := filepath.Join(filepath.Dir(p.file), f.name)
-	have, err := os.ReadFile(file)
+	stored, err := os.ReadFile(file)
 	switch {
-	case err == nil && bytes.Equal(have, now):
+	case err == nil && bytes.Equal(stored, generated):
 		return nil
 	case c.rewrite:
-		return os.WriteFile(file, now, 0o644)
+		return os.WriteFile(file, generated, 0o644)
 	case err != nil:
 		return fmt.Errorf("figure: %w; -rewrite draws it", err)
 	}
 	return fmt.Errorf("figure %s is stale: %d bytes, and drawn now %d, which differ from line %d on; -rewrite draws it again",
-		f.name, len(have), len(now), firstDifference(lines(string(have)), lines(string(now))))
+		f.name, len(stored), len(generated), firstDifference(splitLines(string(stored)), splitLines(string(generated))))
 }
 
 // draw returns the picture.
 func (f figure) draw(sh *shell) ([]byte, error) {
-	if f.logs != "" {
-		return drawLogs(f.logs, f.args)
+	if f.logsScript != "" {
+		return drawLogs(f.logsScript, f.args)
 	}
-	if err := plant(f.bug); err != nil {
+	if err := preparePlantedBug(f.bug); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), maxRun)
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
-	const drawing = "figure.svg"
-	cmd, err := sh.simulator(ctx, f.bug, slices.Concat(f.args, []string{"-svg", drawing}))
+	const outFile = "figure.svg"
+	cmd, err := sh.simCommand(ctx, f.bug, slices.Concat(f.args, []string{"-svg", outFile}))
 	if err != nil {
 		return nil, err
 	}
-	var problem strings.Builder
-	cmd.Stderr = &problem
-	runs := cmd.Run()
-	path := filepath.Join(sh.dir, drawing)
-	now, err := os.ReadFile(path)
-	if err != nil || problem.Len() > 0 {
-		return nil, fmt.Errorf("sim run %s: %v %s", strings.Join(f.args, " "), errors.Join(runs, err), problem.String())
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	runErr := cmd.Run()
+	path := filepath.Join(sh.dir, outFile)
+	svg, err := os.ReadFile(path)
+	if err != nil || stderr.Len() > 0 {
+		return nil, fmt.Errorf("sim run %s: %v %s", strings.Join(f.args, " "), errors.Join(runErr, err), stderr.String())
 	}
-	return now, os.Remove(path)
+	return svg, os.Remove(path)
 }
 
 // firstDifference returns the number of the first line that differs.

@@ -11,11 +11,11 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// TestTheManualHasEveryKey compares the tables of configuration keys with the
+// TestManualListsEveryConfigKey compares the tables of configuration keys with the
 // code. A person writes the last cell of a row, and -rewrite the others. It also
 // adds a row for each new key, which fails until somebody has written what the
 // key does.
-func TestTheManualHasEveryKey(t *testing.T) {
+func TestManualListsEveryConfigKey(t *testing.T) {
 	var agent, definitions []config.Key
 	for _, k := range config.Keys() {
 		if strings.HasPrefix(k.Name, "service.") || strings.HasPrefix(k.Name, "check.") {
@@ -29,9 +29,9 @@ func TestTheManualHasEveryKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		now := withKeys(string(text), keys)
-		script.Golden(t, file, now)
-		for line := range strings.SplitSeq(now, "\n") {
+		updated := updateKeyTables(string(text), keys)
+		script.Golden(t, file, updated)
+		for line := range strings.SplitSeq(updated, "\n") {
 			if strings.HasPrefix(line, "| `") && strings.HasSuffix(line, "|  |") {
 				t.Errorf("%s: the last cell must tell what the key does: %s", file, line)
 			}
@@ -39,64 +39,64 @@ func TestTheManualHasEveryKey(t *testing.T) {
 	}
 }
 
-// withKeys returns a page with its tables of keys as they must be. There are two
+// updateKeyTables returns a page with its tables of keys as they must be. There are two
 // kinds, told apart by the first cell of the head:
 //
 //	| key | form | default | reload | what it does |
 //	| no effect | why |
-func withKeys(text string, keys []config.Key) string {
-	left := map[string]config.Key{}
-	vain := map[string][]string{} // the keys without effect, by reason
+func updateKeyTables(text string, keys []config.Key) string {
+	unlisted := map[string]config.Key{}
+	ignored := map[string][]string{} // the keys without effect, by reason
 	for _, k := range keys {
-		if k.Vain == "" {
-			left[k.Name] = k
+		if k.IgnoredBecause == "" {
+			unlisted[k.Name] = k
 		} else {
-			vain[k.Vain] = append(vain[k.Vain], "`"+k.Name+"`")
+			ignored[k.IgnoredBecause] = append(ignored[k.IgnoredBecause], "`"+k.Name+"`")
 		}
 	}
-	var out, head []string
-	last := 0 // the place after the last row of a key
+	var out, header []string
+	insertAt := 0 // the place after the last row of a key
 	for line := range strings.SplitSeq(text, "\n") {
-		cells := cellsOf(line)
+		cells := splitRow(line)
 		switch {
 		case cells == nil:
-			head = nil
-		case head == nil:
-			head = cells
+			header = nil
+		case header == nil:
+			header = cells
 		case strings.HasPrefix(line, "|--"):
 			out = append(out, line)
-			if head[0] == "no effect" {
-				for _, why := range slices.Sorted(maps.Keys(vain)) {
-					out = append(out, row(strings.Join(vain[why], ", "), why))
+			if header[0] == "no effect" {
+				for _, reason := range slices.Sorted(maps.Keys(ignored)) {
+					out = append(out, formatRow(strings.Join(ignored[reason], ", "), reason))
 				}
 			}
 			continue
-		case head[0] == "no effect":
+		case header[0] == "no effect":
 			continue
-		case head[0] == "key":
+		case header[0] == "key":
 			name := strings.Trim(cells[0], "`")
-			k, ok := left[name]
+			k, ok := unlisted[name]
 			if !ok {
 				continue // the key is gone, or stands here a second time
 			}
-			delete(left, name)
-			out = append(out, keyRow(head, k, cells[len(cells)-1]))
-			last = len(out)
+			delete(unlisted, name)
+			out = append(out, keyRow(header, k, cells[len(cells)-1]))
+			insertAt = len(out)
 			continue
 		}
 		out = append(out, line)
 	}
-	var more []string
-	for _, name := range slices.Sorted(maps.Keys(left)) {
-		more = append(more, keyRow([]string{"key", "form", "default", "reload", ""}, left[name], ""))
+	var newRows []string
+	for _, name := range slices.Sorted(maps.Keys(unlisted)) {
+		newRows = append(newRows, keyRow([]string{"key", "form", "default", "reload", ""}, unlisted[name], ""))
 	}
-	return strings.Join(slices.Insert(out, last, more...), "\n")
+	return strings.Join(slices.Insert(out, insertAt, newRows...), "\n")
 }
 
 // keyRow returns the row of a key in a table with that head.
-func keyRow(head []string, k config.Key, does string) string {
-	cells := make([]string, len(head))
-	for i, column := range head {
+func keyRow(header []string, k config.Key, description string) string {
+	cells := make([]string, len(header))
+	for i, column := range header {
 		switch column {
 		case "key":
 			cells[i] = "`" + k.Name + "`"
@@ -109,16 +109,16 @@ func keyRow(head []string, k config.Key, does string) string {
 				cells[i] = "yes"
 			}
 		default:
-			cells[i] = does
+			cells[i] = description
 		}
 	}
-	return row(cells...)
+	return formatRow(cells...)
 }
 
-func row(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |" }
+func formatRow(cells ...string) string { return "| " + strings.Join(cells, " | ") + " |" }
 
-// cellsOf returns the cells of a row, or nil if the line is of no table.
-func cellsOf(line string) []string {
+// splitRow returns the cells of a row, or nil if the line is of no table.
+func splitRow(line string) []string {
 	inner, ok := strings.CutPrefix(line, "|")
 	if !ok {
 		return nil

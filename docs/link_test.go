@@ -10,11 +10,11 @@ import (
 )
 
 var (
-	inlineCode = regexp.MustCompile("``[^`]+``|`[^`]*`")
-	inlineLink = regexp.MustCompile(`\]\(<?([^)>\s]+)>?[^)]*\)`)
-	reference  = regexp.MustCompile(`^ {0,3}\[[^\]]+\]:\s*<?([^>\s]+)`)
-	heading    = regexp.MustCompile(`^ {0,3}#{1,6} +(.*?)(?: +#+)?$`)
-	markup     = regexp.MustCompile(`!?\[([^\]]*)\]\([^)]*\)`)
+	inlineCode     = regexp.MustCompile("``[^`]+``|`[^`]*`")
+	inlineLink     = regexp.MustCompile(`\]\(<?([^)>\s]+)>?[^)]*\)`)
+	linkDefinition = regexp.MustCompile(`^ {0,3}\[[^\]]+\]:\s*<?([^>\s]+)`)
+	heading        = regexp.MustCompile(`^ {0,3}#{1,6} +(.*?)(?: +#+)?$`)
+	linkMarkup     = regexp.MustCompile(`!?\[([^\]]*)\]\([^)]*\)`)
 )
 
 // checkLinks returns one message for each link of the page to a file or a
@@ -24,7 +24,7 @@ func checkLinks(p *page) []string {
 	for i, line := range p.prose() {
 		line = inlineCode.ReplaceAllString(line, "")
 		links := inlineLink.FindAllStringSubmatch(line, -1)
-		if m := reference.FindStringSubmatch(line); m != nil {
+		if m := linkDefinition.FindStringSubmatch(line); m != nil {
 			links = append(links, m)
 		}
 		for _, m := range links {
@@ -84,7 +84,7 @@ func (p *page) anchors() map[string]bool {
 				return unicode.ToLower(r)
 			}
 			return -1
-		}, markup.ReplaceAllString(m[1], "$1"))
+		}, linkMarkup.ReplaceAllString(m[1], "$1"))
 		name := slug
 		for n := 1; all[name]; n++ {
 			name = fmt.Sprintf("%s-%d", slug, n)

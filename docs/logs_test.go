@@ -38,7 +38,7 @@ func drawLogs(script string, columns []string) ([]byte, error) {
 		return nil, err
 	}
 	var table []string
-	for _, line := range lines(string(text)) {
+	for _, line := range splitLines(string(text)) {
 		if row, ok := strings.CutPrefix(line, "#\t"); ok {
 			table = append(table, row)
 		}
@@ -46,31 +46,31 @@ func drawLogs(script string, columns []string) ([]byte, error) {
 	if len(table) == 0 {
 		return nil, fmt.Errorf("%s has no table in its first comment", script)
 	}
-	heads, servers := table[0], table[1:]
+	headerRow, servers := table[0], table[1:]
 	var b bytes.Buffer
 	x := left
 	for _, head := range columns {
-		at := strings.Index(heads, head)
-		if at < 0 {
+		offset := strings.Index(headerRow, head)
+		if offset < 0 {
 			return nil, fmt.Errorf("the table of %s has no column %s", script, head)
 		}
 		widest := 0
 		for i, row := range servers {
 			y := top + i*(box+8)
-			cell, _, _ := strings.Cut(row[min(at, len(row)):], "   ")
+			cell, _, _ := strings.Cut(row[min(offset, len(row)):], "   ")
 			terms := strings.Fields(cell)
 			if cell == "(down)" {
 				fmt.Fprintf(&b, "<text class=\"soft\" x=\"%d\" y=\"%d\">down</text>\n", x+box, y+19)
 				continue
 			}
 			for j, term := range terms {
-				n, leads := strings.CutSuffix(term, "*")
+				n, isLeader := strings.CutSuffix(term, "*")
 				if _, err := strconv.Atoi(n); err != nil {
 					return nil, fmt.Errorf("%s: %q is no term", script, term)
 				}
 				fmt.Fprintf(&b, "<g class=\"t%s\"><rect class=\"entry\" x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\"/><text x=\"%d\" y=\"%d\">%s</text>",
 					n, x+j*box, y, box, box, x+j*box+box/2, y+19, n)
-				if leads {
+				if isLeader {
 					fmt.Fprintf(&b, "<text class=\"star\" x=\"%d\" y=\"%d\">★</text>", x+(j+1)*box+11, y+19)
 				}
 				b.WriteString("</g>\n")
@@ -91,6 +91,6 @@ func drawLogs(script string, columns []string) ([]byte, error) {
 	}
 	height := top + len(servers)*(box+8) + 6
 	head := fmt.Sprintf("<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"logs\" viewBox=\"0 0 %d %d\" width=\"%d\" height=\"%d\" role=\"img\">\n", x, height, x, height)
-	ground := "<rect width=\"100%\" height=\"100%\" fill=\"var(--bg)\"/>\n"
-	return slices.Concat([]byte(head+logsStyle+ground), b.Bytes(), []byte("</svg>\n")), nil
+	background := "<rect width=\"100%\" height=\"100%\" fill=\"var(--bg)\"/>\n"
+	return slices.Concat([]byte(head+logsStyle+background), b.Bytes(), []byte("</svg>\n")), nil
 }

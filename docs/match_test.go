@@ -12,32 +12,32 @@ import (
 // that is the mark alone (indented or not) stands for one or more lines that
 // are left out; mark is "" if nothing may be. same compares two lines. The
 // error shows the difference.
-func match(have, want []string, mark string, same func(a, b string) bool) error {
-	parts := split(have, mark)
+func match(documented, actual []string, ellipsis string, same func(a, b string) bool) error {
+	parts := splitAtEllipses(documented, ellipsis)
 	first, last := parts[0], parts[len(parts)-1]
-	ok := len(first) <= len(want) && equal(first, want[:len(first)], same)
-	at := len(first)
+	ok := len(first) <= len(actual) && equalLines(first, actual[:len(first)], same)
+	pos := len(first)
 	for i := 1; ok && i < len(parts)-1; i++ {
-		at, ok = find(want, at+1, parts[i], same)
+		pos, ok = findRun(actual, pos+1, parts[i], same)
 	}
-	tail := len(want) - len(last)
+	tail := len(actual) - len(last)
 	switch {
 	case len(parts) == 1:
-		ok = ok && len(want) == len(first)
+		ok = ok && len(actual) == len(first)
 	case ok:
-		ok = tail > at && equal(last, want[tail:], same)
+		ok = tail > pos && equalLines(last, actual[tail:], same)
 	}
 	if ok {
 		return nil
 	}
-	return fmt.Errorf("the page differs from what it shows (- page, + now):\n%s", cmp.Diff(have, want))
+	return fmt.Errorf("the page differs from what it shows (- page, + now):\n%s", cmp.Diff(documented, actual))
 }
 
-// split splits lines at those that are the mark.
-func split(lines []string, mark string) [][]string {
+// splitAtEllipses splits lines at those that are the mark.
+func splitAtEllipses(lines []string, ellipsis string) [][]string {
 	parts := [][]string{nil}
 	for _, line := range lines {
-		if mark != "" && strings.TrimSpace(line) == mark {
+		if ellipsis != "" && strings.TrimSpace(line) == ellipsis {
 			parts = append(parts, nil)
 			continue
 		}
@@ -46,21 +46,23 @@ func split(lines []string, mark string) [][]string {
 	return parts
 }
 
-// hasMark reports whether lines leave something out.
-func hasMark(lines []string, mark string) bool { return len(split(lines, mark)) > 1 }
+// hasEllipsis reports whether lines leave something out.
+func hasEllipsis(lines []string, ellipsis string) bool {
+	return len(splitAtEllipses(lines, ellipsis)) > 1
+}
 
-// find returns the index behind the first place at or after from where part
+// findRun returns the index behind the first place at or after from where part
 // stands in lines.
-func find(lines []string, from int, part []string, same func(a, b string) bool) (after int, ok bool) {
+func findRun(lines []string, from int, part []string, same func(a, b string) bool) (after int, ok bool) {
 	for i := from; i+len(part) <= len(lines); i++ {
-		if equal(part, lines[i:i+len(part)], same) {
+		if equalLines(part, lines[i:i+len(part)], same) {
 			return i + len(part), true
 		}
 	}
 	return 0, false
 }
 
-func equal(a, b []string, same func(a, b string) bool) bool {
+func equalLines(a, b []string, same func(a, b string) bool) bool {
 	if len(a) != len(b) {
 		return false
 	}
@@ -72,15 +74,15 @@ func equal(a, b []string, same func(a, b string) bool) bool {
 	return true
 }
 
-func exactly(a, b string) bool { return a == b }
+func identical(a, b string) bool { return a == b }
 
 // volatile lists what differs from run to run. Two lines are alike if they are
 // equal with these replaced; the page keeps the values of the run that it was
 // written in.
 var volatile = []struct {
-	what    string
-	pattern *regexp.Regexp
-	to      string
+	description string
+	pattern     *regexp.Regexp
+	replacement string
 }{
 	{"UUIDs", regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "UUID"},
 	{"hashes and cluster ids, which have no leading zeros", regexp.MustCompile(`\b[0-9a-f]{12,64}\b`), "HASH"},
@@ -95,13 +97,13 @@ var volatile = []struct {
 	{"the width of columns", regexp.MustCompile(`[ \t]{2,}|\t`), "  "},
 }
 
-// alike compares two lines of output without what differs from run to run.
-func alike(a, b string) bool { return stable(a) == stable(b) }
+// equivalent compares two lines of output without what differs from run to run.
+func equivalent(a, b string) bool { return maskVolatile(a) == maskVolatile(b) }
 
-func stable(line string) string {
+func maskVolatile(line string) string {
 	line = strings.TrimRight(line, " \t")
 	for _, v := range volatile {
-		line = v.pattern.ReplaceAllString(line, v.to)
+		line = v.pattern.ReplaceAllString(line, v.replacement)
 	}
 	return line
 }

@@ -10,10 +10,10 @@ import (
 
 // A page is a Markdown file, taken apart into its fenced blocks and the rest.
 type page struct {
-	file   string // for messages, and where the page is written back
-	was    string // its text when it was read
-	lines  []string
-	blocks []*block
+	file     string // for messages, and where the page is written back
+	original string // its text when it was read
+	lines    []string
+	blocks   []*block
 }
 
 // A block is a fenced block. The words behind the opening fence say what it is.
@@ -32,21 +32,21 @@ var fence = regexp.MustCompile("^( *)(`{3,}|~{3,})(.*)$")
 // parsePage takes the text of a page apart. A fence that is never closed is an
 // error: everything behind it would silently stop being checked.
 func parsePage(file, text string) (*page, error) {
-	p := &page{file: file, was: text, lines: strings.Split(text, "\n")}
+	p := &page{file: file, original: text, lines: strings.Split(text, "\n")}
 	var open *block
-	var mark string // the fence that is open
+	var openFence string // the fence that is open
 	for i, line := range p.lines {
 		m := fence.FindStringSubmatch(line)
 		switch {
 		case open == nil && m != nil:
-			open, mark = &block{pos: fmt.Sprintf("%s:%d", file, i+1), first: i + 1}, m[2]
+			open, openFence = &block{pos: fmt.Sprintf("%s:%d", file, i+1), first: i + 1}, m[2]
 			if words := strings.Fields(m[3]); len(words) > 0 {
 				open.kind, open.args = words[0], words[1:]
 			}
 			if m[1] != "" && len(open.args) > 0 {
 				return nil, fmt.Errorf("%s: a checked block must not be indented", open.pos)
 			}
-		case m != nil && strings.HasPrefix(m[2], mark) && strings.TrimSpace(m[3]) == "":
+		case m != nil && strings.HasPrefix(m[2], openFence) && strings.TrimSpace(m[3]) == "":
 			open.last = i
 			open.body = p.lines[open.first:i]
 			p.blocks = append(p.blocks, open)
@@ -81,7 +81,7 @@ func (p *page) text() string {
 
 // save writes the page back if it has changed.
 func (p *page) save() error {
-	if text := p.text(); text != p.was {
+	if text := p.text(); text != p.original {
 		return os.WriteFile(p.file, []byte(text), 0o644)
 	}
 	return nil
@@ -109,4 +109,4 @@ func (b *block) option(key string) string {
 	return ""
 }
 
-func (b *block) has(word string) bool { return slices.Contains(b.args, word) }
+func (b *block) hasArg(word string) bool { return slices.Contains(b.args, word) }

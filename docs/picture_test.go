@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	widestPicture = 900 // pixels; a page shrinks a wider one, and its words
-	smallestLabel = 12  // pixels
+	maxImageWidth = 900 // pixels; a page shrinks a wider one, and its words
+	minFontSize   = 12  // pixels
 )
 
 var (
@@ -23,8 +23,8 @@ var (
 	scaling  = regexp.MustCompile(`\b(scale|matrix)\(`)
 )
 
-// legible returns why the labels of an SVG picture would be too small on a page.
-func legible(svg []byte) error {
+// checkLegible returns why the labels of an SVG picture would be too small on a page.
+func checkLegible(svg []byte) error {
 	var picture struct {
 		Width   int    `xml:"width,attr"`
 		Height  int    `xml:"height,attr"`
@@ -33,8 +33,8 @@ func legible(svg []byte) error {
 	if err := xml.Unmarshal(svg, &picture); err != nil {
 		return err
 	}
-	if picture.Width > widestPicture {
-		return fmt.Errorf("it is %d pixels wide, at most %d fit a page: draw a shorter time, or less", picture.Width, widestPicture)
+	if picture.Width > maxImageWidth {
+		return fmt.Errorf("it is %d pixels wide, at most %d fit a page: draw a shorter time, or less", picture.Width, maxImageWidth)
 	}
 	if picture.ViewBox != fmt.Sprintf("0 0 %d %d", picture.Width, picture.Height) || scaling.Match(svg) {
 		return errors.New("it is scaled, so the size of its labels is unknown")
@@ -44,23 +44,23 @@ func legible(svg []byte) error {
 		if size == nil {
 			return fmt.Errorf("%q has no size in px", font[0])
 		}
-		if n, _ := strconv.ParseFloat(string(size[1]), 64); n < smallestLabel {
-			return fmt.Errorf("it has labels of %s, and they need %dpx", size[0], smallestLabel)
+		if n, _ := strconv.ParseFloat(string(size[1]), 64); n < minFontSize {
+			return fmt.Errorf("it has labels of %s, and they need %dpx", size[0], minFontSize)
 		}
 	}
 	return nil
 }
 
 func TestPicturesAreLegible(t *testing.T) {
-	for _, folder := range []string{"figures", "drawings"} {
-		files, err := filepath.Glob(folder + "/*.svg")
+	for _, dir := range []string{"figures", "drawings"} {
+		files, err := filepath.Glob(dir + "/*.svg")
 		if err != nil || len(files) == 0 {
-			t.Fatalf("no pictures in %s: %v", folder, err)
+			t.Fatalf("no pictures in %s: %v", dir, err)
 		}
 		for _, file := range files {
 			svg, err := os.ReadFile(file)
 			if err == nil {
-				err = legible(svg)
+				err = checkLegible(svg)
 			}
 			if err != nil {
 				t.Errorf("%s: %v", file, err)
@@ -69,9 +69,9 @@ func TestPicturesAreLegible(t *testing.T) {
 	}
 }
 
-func TestPicturesWithSmallLabelsAreFound(t *testing.T) {
+func TestIllegiblePicturesAreRejected(t *testing.T) {
 	const good = `<svg viewBox="0 0 900 50" width="900" height="50"><style>svg{font:600 12px Arial}</style><text>a</text></svg>`
-	if err := legible([]byte(good)); err != nil {
+	if err := checkLegible([]byte(good)); err != nil {
 		t.Fatal(err)
 	}
 	for _, test := range []struct{ old, new, want string }{
@@ -82,20 +82,20 @@ func TestPicturesWithSmallLabelsAreFound(t *testing.T) {
 		{"0 0 900 50", "0 0 1800 100", "scaled"},
 		{"<text", `<text transform="scale(.5)"`, "scaled"},
 	} {
-		if err := legible([]byte(strings.ReplaceAll(good, test.old, test.new))); err == nil || !strings.Contains(err.Error(), test.want) {
+		if err := checkLegible([]byte(strings.ReplaceAll(good, test.old, test.new))); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q", test.new, err, test.want)
 		}
 	}
 }
 
-func TestPicturesAreInEveryChapter(t *testing.T) {
+func TestEveryChapterHasAPicture(t *testing.T) {
 	picture := regexp.MustCompile(`(?m)^!\[.+\]\((figures|drawings)/`)
-	for _, file := range pages(t) {
+	for _, file := range listPages(t) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if chapter.MatchString(file) && !picture.Match(text) {
+		if chapterFile.MatchString(file) && !picture.Match(text) {
 			t.Errorf("%s has no picture", file)
 		}
 	}

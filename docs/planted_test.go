@@ -14,31 +14,31 @@ import (
 	"praetor/sim/bugs"
 )
 
-// lacking are the bugs that the simulator which planted builds does not have.
-var lacking []string
+// unavailableBugs are the bugs that the simulator which planted builds does not have.
+var unavailableBugs []string
 
-// planted builds the simulator with the bugs in it when the first page needs
+// buildPlantedSim builds the simulator with the bugs in it when the first page needs
 // it, and returns its file. It takes its time, and few pages do.
-var planted = sync.OnceValues(func() (string, error) {
+var buildPlantedSim = sync.OnceValues(func() (string, error) {
 	if _, err := programs(); err != nil { // they make the folder
 		return "", err
 	}
-	out := filepath.Join(builtIn, "planted")
+	out := filepath.Join(binDir, "planted")
 	var err error
-	lacking, err = bugs.Build(context.Background(), out)
+	unavailableBugs, err = bugs.Build(context.Background(), out)
 	return out, err
 })
 
-// plantedIn finds the bug that a command line names.
-var plantedIn = regexp.MustCompile(`\bPRAETOR_PLANTED=(\S+)`)
+// plantedBugEnv finds the bug that a command line names.
+var plantedBugEnv = regexp.MustCompile(`\bPRAETOR_PLANTED=(\S+)`)
 
 // errNotPlanted means that a command or figure goes unchecked at this test depth,
 // because it needs a second build of the simulator.
 var errNotPlanted = errors.New("planted bugs need PRAETOR_TEST=full or -rewrite")
 
-// plant makes the simulator with the bug ready, if there is to be one. It comes
+// preparePlantedBug makes the simulator with the bug ready, if there is to be one. It comes
 // before the clock of a run starts, since it may take longer than a run.
-func plant(bug string) error {
+func preparePlantedBug(bug string) error {
 	if bug == "" {
 		return nil
 	}
@@ -52,8 +52,8 @@ func plant(bug string) error {
 	if !testdepth.Full() && !script.Rewriting() {
 		return errNotPlanted
 	}
-	_, err = planted()
-	if err == nil && slices.Contains(lacking, bug) {
+	_, err = buildPlantedSim()
+	if err == nil && slices.Contains(unavailableBugs, bug) {
 		err = fmt.Errorf("the bug %q no longer applies, or cannot be switched on", bug)
 	}
 	return err

@@ -38,8 +38,8 @@ type section struct {
 	method, path string // path has capitals where a request has its own words
 	lines        []string
 	parameters   []api.Parameter
-	texts        []string // of the answers that are errors
-	asked        []request
+	errorTexts   []string // of the answers that are errors
+	examples     []curlRequest
 }
 
 var (
@@ -47,29 +47,29 @@ var (
 	tableRow        = regexp.MustCompile(`^\| (.*) \|$`)
 )
 
-// sections returns the sections of a page.
-func sections(p *page) (list []*section, err error) {
-	var at *section
+// parseSections returns the sections of a page.
+func parseSections(p *page) (list []*section, err error) {
+	var current *section
 	table := ""
 	for i, line := range p.prose() {
 		if m := endpointHeading.FindStringSubmatch(line); m != nil {
-			at = &section{pos: fmt.Sprintf("%s:%d", p.file, i+1), method: m[1], path: m[2]}
-			list = append(list, at)
+			current = &section{pos: fmt.Sprintf("%s:%d", p.file, i+1), method: m[1], path: m[2]}
+			list = append(list, current)
 		} else if strings.HasPrefix(line, "## ") {
-			at = nil
+			current = nil
 		}
-		if at == nil {
+		if current == nil {
 			continue
 		}
-		at.lines = append(at.lines, line)
-		table = at.row(table, line)
+		current.lines = append(current.lines, line)
+		table = current.parseRow(table, line)
 	}
-	return list, asked(p, list)
+	return list, collectExamples(p, list)
 }
 
-// row takes a line in that may be the row of a table, which is named by the first
+// parseRow takes a line in that may be the row of a table, which is named by the first
 // cell of its head. It returns the name of the table that the line is of, or "".
-func (s *section) row(table, line string) string {
+func (s *section) parseRow(table, line string) string {
 	m := tableRow.FindStringSubmatch(line)
 	switch {
 	case m == nil && strings.HasPrefix(line, "|-"):
@@ -84,18 +84,18 @@ func (s *section) row(table, line string) string {
 	case "parameter":
 		s.parameters = append(s.parameters, api.Parameter{Name: strings.Trim(cells[0], "`?"), Form: cells[1]})
 	case "status":
-		for _, m := range inlineText.FindAllStringSubmatch(cells[1], -1) {
-			s.texts = append(s.texts, m[1])
+		for _, m := range codeSpan.FindAllStringSubmatch(cells[1], -1) {
+			s.errorTexts = append(s.errorTexts, m[1])
 		}
 	}
 	return table
 }
 
-// asked gives each section the requests that it shows.
-func asked(p *page, list []*section) error {
+// collectExamples gives each section the requests that it shows.
+func collectExamples(p *page, list []*section) error {
 	var problems []error
 	for _, b := range p.blocks {
-		i := slices.IndexFunc(list, func(s *section) bool { return line(s.pos) > b.first })
+		i := slices.IndexFunc(list, func(s *section) bool { return lineNumber(s.pos) > b.first })
 		if i < 0 {
 			i = len(list)
 		}
@@ -105,27 +105,27 @@ func asked(p *page, list []*section) error {
 		cmds, err := parseConsole(b.body)
 		problems = append(problems, err)
 		for _, c := range cmds {
-			args := words(c.line)
+			args := splitWords(c.line)
 			if args[0] != "curl" {
 				continue
 			}
 			r, err := parseCurl(args[1:])
 			problems = append(problems, err)
-			list[i-1].asked = append(list[i-1].asked, r)
+			list[i-1].examples = append(list[i-1].examples, r)
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// line returns the number behind the last colon.
-func line(pos string) (n int) {
+// lineNumber returns the number behind the last colon.
+func lineNumber(pos string) (n int) {
 	_, _ = fmt.Sscan(pos[strings.LastIndex(pos, ":")+1:], &n)
 	return n
 }
 
-// routeOf returns the route that a path of the reference, or of a request, is
+// matchRoute returns the route that a path of the reference, or of a request, is
 // of: the longest.
-func routeOf(routes []api.Route, path string) (found api.Route) {
+func matchRoute(routes []api.Route, path string) (found api.Route) {
 	for _, r := range routes {
 		if path == r.Path || path+"/" == r.Path || strings.HasSuffix(r.Path, "/") && strings.HasPrefix(path, r.Path) && len(r.Path) > len(found.Path) {
 			found = r
@@ -137,56 +137,56 @@ func routeOf(routes []api.Route, path string) (found api.Route) {
 	return found
 }
 
-// TestTheReferenceIsTheRouter compares the sections with the routes: each
+// TestReferenceMatchesRoutes compares the sections with the routes: each
 // method of each path has one, with exactly the parameters that it accepts.
-func TestTheReferenceIsTheRouter(t *testing.T) {
+func TestReferenceMatchesRoutes(t *testing.T) {
 	routes := api.New(api.Config{}).Routes()
-	told := map[string][]*section{} // by method and path of the route
-	for _, s := range endpoints(t) {
-		r := routeOf(routes, s.path)
+	documented := map[string][]*section{} // by method and path of the route
+	for _, s := range loadEndpointSections(t) {
+		r := matchRoute(routes, s.path)
 		if r.Path == "" {
 			t.Errorf("%s: there is no %s", s.pos, s.path)
 			continue
 		}
-		told[s.method+" "+r.Path] = append(told[s.method+" "+r.Path], s)
-		whose := "Answered by a server"
+		documented[s.method+" "+r.Path] = append(documented[s.method+" "+r.Path], s)
+		wantPrefix := "Answered by a server"
 		if r.Local {
-			whose = "Answered by every agent itself"
+			wantPrefix = "Answered by every agent itself"
 		}
-		if !slices.ContainsFunc(s.lines, func(l string) bool { return strings.HasPrefix(l, whose) }) {
-			t.Errorf("%s: no line begins with %q", s.pos, whose)
+		if !slices.ContainsFunc(s.lines, func(l string) bool { return strings.HasPrefix(l, wantPrefix) }) {
+			t.Errorf("%s: no line begins with %q", s.pos, wantPrefix)
 		}
-		if !s.shows(routes, r) {
+		if !s.hasExample(routes, r) {
 			t.Errorf("%s: no block shows such a request", s.pos)
 		}
 	}
 	for _, r := range routes {
 		for _, m := range r.Methods {
 			key := m.Name + " " + r.Path
-			if told[key] == nil {
+			if documented[key] == nil {
 				t.Errorf("no section tells of %s", key)
 				continue
 			}
-			compareParameters(t, key, told[key], m.Parameters)
-			delete(told, key)
+			compareParameters(t, key, documented[key], m.Parameters)
+			delete(documented, key)
 		}
 	}
-	for key, list := range told {
+	for key, list := range documented {
 		t.Errorf("%s: there is no %s", list[0].pos, key)
 	}
 }
 
-// shows reports whether one of the section's requests is of its route and
+// hasExample reports whether one of the section's requests is of its route and
 // method.
-func (s *section) shows(routes []api.Route, route api.Route) bool {
-	return slices.ContainsFunc(s.asked, func(r request) bool {
+func (s *section) hasExample(routes []api.Route, route api.Route) bool {
+	return slices.ContainsFunc(s.examples, func(r curlRequest) bool {
 		_, path, _ := strings.Cut(r.url, "/v1/")
 		path, _, _ = strings.Cut("/v1/"+path, "?")
 		method := r.method
 		if method == http.MethodHead {
 			method = http.MethodGet
 		}
-		return method == s.method && routeOf(routes, path).Path == route.Path
+		return method == s.method && matchRoute(routes, path).Path == route.Path
 	})
 }
 
@@ -194,24 +194,24 @@ func (s *section) shows(routes []api.Route, route api.Route) bool {
 // what it accepts.
 func compareParameters(t *testing.T, key string, list []*section, want []api.Parameter) {
 	t.Helper()
-	var told []api.Parameter
+	var documented []api.Parameter
 	for _, s := range list {
 		for _, p := range s.parameters {
-			told = append(told, p)
+			documented = append(documented, p)
 			if !slices.Contains(want, p) {
 				t.Errorf("%s: %s does not take %q, a %s", s.pos, key, p.Name, p.Form)
 			}
 		}
 	}
 	for _, p := range want {
-		if !slices.Contains(told, p) {
+		if !slices.Contains(documented, p) {
 			t.Errorf("%s: %s takes %q, a %s, and its table does not have it", list[0].pos, key, p.Name, p.Form)
 		}
 	}
 }
 
-// endpoints returns the sections of all pages.
-func endpoints(t *testing.T) (all []*section) {
+// loadEndpointSections returns the sections of all pages.
+func loadEndpointSections(t *testing.T) (all []*section) {
 	t.Helper()
 	files, err := filepath.Glob("reference/*.md")
 	if err != nil || len(files) == 0 {
@@ -222,7 +222,7 @@ func endpoints(t *testing.T) (all []*section) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		list, err := sections(p)
+		list, err := parseSections(p)
 		if err != nil {
 			t.Errorf("%s: %v", file, err)
 		}
@@ -231,23 +231,23 @@ func endpoints(t *testing.T) (all []*section) {
 	return all
 }
 
-// TestTheReferenceHasTheParametersOfAll compares the table of the parameters
+// TestReferenceListsCommonParameters compares the table of the parameters
 // that are accepted everywhere.
-func TestTheReferenceHasTheParametersOfAll(t *testing.T) {
+func TestReferenceListsCommonParameters(t *testing.T) {
 	p, err := readPage("reference/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	s, table := section{pos: p.file}, ""
 	for _, line := range p.prose() {
-		table = s.row(table, line)
+		table = s.parseRow(table, line)
 	}
 	compareParameters(t, "every endpoint", []*section{&s}, api.Everywhere())
 }
 
-// TestTheTextsOfErrorsAreInTheSource looks for the texts that the reference
+// TestQuotedErrorsExistInSource looks for the texts that the reference
 // quotes: each part of them between marks is in a literal of the source.
-func TestTheTextsOfErrorsAreInTheSource(t *testing.T) {
+func TestQuotedErrorsExistInSource(t *testing.T) {
 	var source strings.Builder
 	for _, dir := range []string{"api", "kv", "catalog", "swim", "internal"} {
 		err := filepath.WalkDir(filepath.Join(root, dir), func(file string, _ fs.DirEntry, err error) error {
@@ -262,9 +262,9 @@ func TestTheTextsOfErrorsAreInTheSource(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for _, s := range endpoints(t) {
-		for _, text := range s.texts {
-			for part := range strings.SplitSeq(text, textMark) {
+	for _, s := range loadEndpointSections(t) {
+		for _, text := range s.errorTexts {
+			for part := range strings.SplitSeq(text, textEllipsis) {
 				if part = strings.TrimSpace(part); !strings.Contains(source.String(), part) {
 					t.Errorf("%s: no text of the source has %q", s.pos, part)
 				}
@@ -273,33 +273,33 @@ func TestTheTextsOfErrorsAreInTheSource(t *testing.T) {
 	}
 }
 
-// TestTheFieldsOfAnswersAreInTheReference takes the names of fields out of the
+// TestReferenceDescribesResponseFields takes the names of fields out of the
 // answers that the pages show. Names in lower case are of somebody's own making.
-func TestTheFieldsOfAnswersAreInTheReference(t *testing.T) {
+func TestReferenceDescribesResponseFields(t *testing.T) {
 	files, err := filepath.Glob("reference/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	fieldOf := regexp.MustCompile(`"([A-Z]\w+)": ?`)
+	jsonField := regexp.MustCompile(`"([A-Z]\w+)": ?`)
 	word := regexp.MustCompile(`[A-Z]\w+`)
-	told, shown := map[string]bool{}, map[string]string{}
+	described, examplePos := map[string]bool{}, map[string]string{}
 	for _, file := range files {
 		p, err := readPage(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range word.FindAllString(strings.Join(inProse(p), "\n"), -1) {
-			told[m] = true
+		for _, m := range word.FindAllString(strings.Join(codeSpansByLine(p), "\n"), -1) {
+			described[m] = true
 		}
 		for _, b := range p.blocks {
-			for _, m := range fieldOf.FindAllStringSubmatch(strings.Join(b.body, "\n"), -1) {
-				shown[m[1]] = b.pos
+			for _, m := range jsonField.FindAllStringSubmatch(strings.Join(b.body, "\n"), -1) {
+				examplePos[m[1]] = b.pos
 			}
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(shown)) {
-		if !told[name] {
-			t.Errorf("%s: no page tells of the field %s", shown[name], name)
+	for _, name := range slices.Sorted(maps.Keys(examplePos)) {
+		if !described[name] {
+			t.Errorf("%s: no page tells of the field %s", examplePos[name], name)
 		}
 	}
 }
@@ -315,21 +315,21 @@ func TestEveryCommandIsInTheReference(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var have []string
+	var documented []string
 	for _, b := range p.blocks {
 		if line, ok := strings.CutPrefix(b.body[0], "$ praetor "); ok {
 			name := strings.TrimSuffix(line, " -h")
-			have = append(have, name)
+			documented = append(documented, name)
 			if p.lines[b.first-3] != "## praetor "+name {
 				t.Errorf("%s: does not stand below \"## praetor %s\"", b.pos, name)
 			}
 		}
 	}
 	want := listedCommands(t, bin["praetor"])
-	slices.Sort(have)
+	slices.Sort(documented)
 	slices.Sort(want)
-	if !slices.Equal(have, want) {
-		t.Errorf("the commands are\n%q, and the page has\n%q", want, have)
+	if !slices.Equal(documented, want) {
+		t.Errorf("the commands are\n%q, and the page has\n%q", want, documented)
 	}
 }
 

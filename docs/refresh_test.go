@@ -12,30 +12,30 @@ import (
 
 // A style is how the lines of a kind of block are compared.
 type style struct {
-	mark  string                   // stands for lines that are left out
-	same  func(a, b string) bool   // whether a line of the page may stand for b
-	shape func(line string) string // what stays of a line when it is refreshed
+	ellipsis  string                   // stands for lines that are left out
+	same      func(a, b string) bool   // whether a line of the page may stand for b
+	normalize func(line string) string // what stays of a line when it is refreshed
 }
 
 var (
-	consoleStyle = style{textMark, alike, numberless}
-	simStyle     = style{textMark, exactly, numberless}
-	fileStyle    = style{textMark, exactly, numberless}
-	goStyle      = style{goMark, exactly, spaceless}
+	consoleStyle = style{textEllipsis, equivalent, maskNumbers}
+	simStyle     = style{textEllipsis, identical, maskNumbers}
+	fileStyle    = style{textEllipsis, identical, maskNumbers}
+	goStyle      = style{goEllipsis, identical, collapseSpaces}
 )
 
-// refreshed returns what a block shall show: what it does if that matches,
+// refresh returns what a block shall show: what it does if that matches,
 // else, with rewrite, what there is now. A block that leaves lines out goes on
 // leaving them out where it did; see realign.
-func (s style) refreshed(have, now []string, rewrite bool) ([]string, error) {
-	err := match(have, now, s.mark, s.same)
+func (s style) refresh(documented, actual []string, rewrite bool) ([]string, error) {
+	err := match(documented, actual, s.ellipsis, s.same)
 	if err == nil || !rewrite {
-		return have, err
+		return documented, err
 	}
-	if !hasMark(have, s.mark) {
-		return now, nil
+	if !hasEllipsis(documented, s.ellipsis) {
+		return actual, nil
 	}
-	return s.realign(have, now)
+	return s.realign(documented, actual)
 }
 
 // realign finds the lines of a block again in what there is now, in order, by
@@ -51,24 +51,24 @@ func (s style) refreshed(have, now []string, rewrite bool) ([]string, error) {
 // Of several ways it takes the one that changes the numbers least, and of those
 // the first. If there is none, it returns the block as it is and an error that names the first line
 // with no place: what the page tells there may no longer be so.
-func (s style) realign(have, now []string) ([]string, error) {
-	var shown []string
-	marks := []int{0} // before each line shown, and behind the last
-	for _, line := range have {
-		if strings.TrimSpace(line) == s.mark {
-			marks[len(marks)-1]++
+func (s style) realign(documented, actual []string) ([]string, error) {
+	var visible []string
+	ellipses := []int{0} // before each line shown, and behind the last
+	for _, line := range documented {
+		if strings.TrimSpace(line) == s.ellipsis {
+			ellipses[len(ellipses)-1]++
 		} else {
-			shown, marks = append(shown, line), append(marks, 0)
+			visible, ellipses = append(visible, line), append(ellipses, 0)
 		}
 	}
-	places, stuck := s.align(shown, marks, now)
-	if places == nil {
-		return have, s.misplaced(shown, stuck, now)
+	positions, placed := s.align(visible, ellipses, actual)
+	if positions == nil {
+		return documented, s.alignError(visible, placed, actual)
 	}
-	out := slices.Clone(have)
+	out := slices.Clone(documented)
 	for i := range out {
-		if strings.TrimSpace(out[i]) != s.mark {
-			out[i], places = now[places[0]], places[1:]
+		if strings.TrimSpace(out[i]) != s.ellipsis {
+			out[i], positions = actual[positions[0]], positions[1:]
 		}
 	}
 	return out, nil
@@ -81,73 +81,73 @@ func (s style) realign(have, now []string) ([]string, error) {
 // cost[j] is the least distance with the line before at j, +Inf if it cannot
 // be there. A line without a mark stands right behind the line before; one
 // with n marks at least n lines further, behind the cheapest place so far.
-func (s style) align(shown []string, marks []int, now []string) (places []int, stuck int) {
-	shapes := make([]string, len(now))
-	for j := range now {
-		shapes[j] = s.shape(now[j])
+func (s style) align(visible []string, ellipses []int, actual []string) (positions []int, placed int) {
+	normalized := make([]string, len(actual))
+	for j := range actual {
+		normalized[j] = s.normalize(actual[j])
 	}
-	end := len(now) + 1
-	cost := unreachable(end + 1)
+	end := len(actual) + 1
+	cost := infiniteCosts(end + 1)
 	cost[0] = 0
-	from := make([][]int, len(shown)+1) // the place of the line before
+	from := make([][]int, len(visible)+1) // the place of the line before
 	for i := range from {
-		next, best := unreachable(end+1), 0
+		next, best := infiniteCosts(end+1), 0
 		from[i] = make([]int, end+1)
-		for j := 1 + marks[i]; j <= end; j++ {
-			before := j - 1 - marks[i]
-			if cost[before] < cost[best] {
-				best = before
+		for j := 1 + ellipses[i]; j <= end; j++ {
+			prev := j - 1 - ellipses[i]
+			if cost[prev] < cost[best] {
+				best = prev
 			}
-			if marks[i] > 0 {
-				before = best
+			if ellipses[i] > 0 {
+				prev = best
 			}
-			switch atEnd := i == len(shown); {
+			switch atEnd := i == len(visible); {
 			case atEnd && j == end:
-				next[j] = cost[before]
-			case !atEnd && j < end && !math.IsInf(cost[before], 1) && s.shape(shown[i]) == shapes[j-1]:
-				next[j] = cost[before] + distance(shown[i], now[j-1])
+				next[j] = cost[prev]
+			case !atEnd && j < end && !math.IsInf(cost[prev], 1) && s.normalize(visible[i]) == normalized[j-1]:
+				next[j] = cost[prev] + distance(visible[i], actual[j-1])
 			}
-			from[i][j] = before
+			from[i][j] = prev
 		}
 		if math.IsInf(slices.Min(next), 1) {
 			return nil, i
 		}
 		cost = next
 	}
-	places = make([]int, len(shown))
-	for i, j := len(shown), end; i > 0; i-- {
+	positions = make([]int, len(visible))
+	for i, j := len(visible), end; i > 0; i-- {
 		j = from[i][j]
-		places[i-1] = j - 1
+		positions[i-1] = j - 1
 	}
-	return places, 0
+	return positions, 0
 }
 
-// unreachable returns the costs of n places that no line can have.
-func unreachable(n int) []float64 { return slices.Repeat([]float64{math.Inf(1)}, n) }
+// infiniteCosts returns the costs of n places that no line can have.
+func infiniteCosts(n int) []float64 { return slices.Repeat([]float64{math.Inf(1)}, n) }
 
-// misplaced says which line could not be placed, and why.
-func (s style) misplaced(shown []string, stuck int, now []string) error {
-	const look = "a person must look: "
+// alignError says which line could not be placed, and why.
+func (s style) alignError(visible []string, placed int, actual []string) error {
+	const prefix = "a person must look: "
 	switch {
-	case len(shown) == 0:
-		return errors.New(look + "the marks stand for lines, but there are too few")
-	case stuck == len(shown):
-		return fmt.Errorf(look+"the output does not end as the page does, behind %q", shown[stuck-1])
+	case len(visible) == 0:
+		return errors.New(prefix + "the marks stand for lines, but there are too few")
+	case placed == len(visible):
+		return fmt.Errorf(prefix+"the output does not end as the page does, behind %q", visible[placed-1])
 	}
-	line := shown[stuck]
-	if slices.ContainsFunc(now, func(n string) bool { return s.shape(n) == s.shape(line) }) {
-		return fmt.Errorf(look+"%q is there, but not in its place between the lines and marks around it", line)
+	line := visible[placed]
+	if slices.ContainsFunc(actual, func(n string) bool { return s.normalize(n) == s.normalize(line) }) {
+		return fmt.Errorf(prefix+"%q is there, but not in its place between the lines and marks around it", line)
 	}
-	return fmt.Errorf(look+"%q is not there any more, not even with other numbers", line)
+	return fmt.Errorf(prefix+"%q is not there any more, not even with other numbers", line)
 }
 
-// number is a number, a version, or an address, which is told by its dots.
-var number = regexp.MustCompile(`\b\d+(\.\d+)*\b`)
+// numberPattern is a number, a version, or an address, which is told by its dots.
+var numberPattern = regexp.MustCompile(`\b\d+(\.\d+)*\b`)
 
-// numberless returns a line without what differs from run to run, numbers, and
+// maskNumbers returns a line without what differs from run to run, numbers, and
 // the width of spaces. Names such as n1, and addresses, say who; they stay.
-func numberless(line string) string {
-	return spaceless(number.ReplaceAllStringFunc(stable(line), func(n string) string {
+func maskNumbers(line string) string {
+	return collapseSpaces(numberPattern.ReplaceAllStringFunc(maskVolatile(line), func(n string) string {
 		if strings.Count(n, ".") == 3 {
 			return n
 		}
@@ -155,12 +155,12 @@ func numberless(line string) string {
 	}))
 }
 
-// spaceless returns a line without the width of spaces.
-func spaceless(line string) string { return strings.Join(strings.Fields(line), " ") }
+// collapseSpaces returns a line without the width of spaces.
+func collapseSpaces(line string) string { return strings.Join(strings.Fields(line), " ") }
 
-// respaced is the distance of lines that differ in something else than
+// tieBreakDistance is the distance of lines that differ in something else than
 // numbers: little, so that it only decides between lines that are else as near.
-const respaced = 1e-6
+const tieBreakDistance = 1e-6
 
 // distance tells how far apart two lines of the same shape are: the sum of how
 // much their numbers differ, each from 0 (equal) to 1.
@@ -168,8 +168,8 @@ func distance(a, b string) float64 {
 	if a == b {
 		return 0
 	}
-	sum := respaced
-	as, bs := number.FindAllString(stable(a), -1), number.FindAllString(stable(b), -1)
+	sum := tieBreakDistance
+	as, bs := numberPattern.FindAllString(maskVolatile(a), -1), numberPattern.FindAllString(maskVolatile(b), -1)
 	for i := range min(len(as), len(bs)) {
 		x, errX := strconv.ParseFloat(as[i], 64)
 		y, errY := strconv.ParseFloat(bs[i], 64)

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	maxRun    = 2 * time.Minute       // for a command, or for an agent to come up: it hangs
-	pollEvery = 50 * time.Millisecond // how often a question is asked again
-	calmPolls = 40                    // so many answers alike are taken for the last word
+	commandTimeout  = 2 * time.Minute       // for a command, or for an agent to come up: it hangs
+	pollInterval    = 50 * time.Millisecond // how often a question is asked again
+	stablePollCount = 40                    // so many answers alike are taken for the last word
 )
 
 // A shell plays the reader of one page, who types into a real bash: what bash
@@ -32,16 +32,16 @@ const (
 // says 127.0.0.N; the shell uses 127.A.B.N, and puts 127.0.0.N back into what
 // bash prints. So it does with the UUIDs that the page's run made up.
 type shell struct {
-	t    testing.TB
-	dir  string
-	net  string // "127.A.B."
-	bin  map[string]string
-	in   io.WriteCloser // of bash
-	out  chan string    // the lines that bash prints; closed when it ends
-	ids  identities     // the UUIDs that commands have printed
-	runs bool           // an agent was started
+	t            testing.TB
+	dir          string
+	net          string // "127.A.B."
+	bin          map[string]string
+	in           io.WriteCloser // of bash
+	out          chan string    // the lines that bash prints; closed when it ends
+	ids          uuidMap        // the UUIDs that commands have printed
+	agentStarted bool           // an agent was started
 
-	patience time.Duration // for an answer to become what the page shows; 0 once one never did
+	pollTimeout time.Duration // for an answer to become what the page shows; 0 once one never did
 }
 
 // defaultAgent is what the pages of the reference and of the manual run on if
@@ -52,19 +52,19 @@ const defaultAgent = "praetor agent -dev -node n1 >n1.log 2>&1 &"
 // takes its agents along when it ends, however the test ends.
 const preamble = `set -m; trap 'kill -9 $(jobs -p)' EXIT` + "\n"
 
-// stopsHere is the last line that bash prints for a command, with its exit code.
-const stopsHere = "-- the command has ended: "
+// endMarker is the last line that bash prints for a command, with its exit code.
+const endMarker = "-- the command has ended: "
 
-func newShell(t testing.TB, bin map[string]string, patience time.Duration) *shell {
+func newShell(t testing.TB, bin map[string]string, pollTimeout time.Duration) *shell {
 	t.Helper()
-	s := &shell{t: t, dir: t.TempDir(), net: freeNet(t), bin: bin, patience: patience, out: make(chan string)}
+	s := &shell{t: t, dir: t.TempDir(), net: reserveLoopbackNet(t), bin: bin, pollTimeout: pollTimeout, out: make(chan string)}
 	// What a reader's agent does without -bind, this one does on the test's network.
-	agent := fmt.Sprintf("#!/bin/sh\nif [ \"$1\" = agent ]; then shift; set -- agent -bind=%[1]s1 -client=%[1]s1 \"$@\"; fi\nexec '%[2]s' \"$@\"\n", s.net, bin["praetor"])
-	first := t.TempDir()
+	wrapper := fmt.Sprintf("#!/bin/sh\nif [ \"$1\" = agent ]; then shift; set -- agent -bind=%[1]s1 -client=%[1]s1 \"$@\"; fi\nexec '%[2]s' \"$@\"\n", s.net, bin["praetor"])
+	wrapperDir := t.TempDir()
 	// If a parallel test forked while the script is open for writing, running
 	// the script could fail with ETXTBSY (golang/go#22315).
 	syscall.ForkLock.RLock()
-	err := os.WriteFile(filepath.Join(first, "praetor"), []byte(agent), 0o755)
+	err := os.WriteFile(filepath.Join(wrapperDir, "praetor"), []byte(wrapper), 0o755)
 	syscall.ForkLock.RUnlock()
 	if err != nil {
 		t.Fatal(err)
@@ -72,7 +72,7 @@ func newShell(t testing.TB, bin map[string]string, patience time.Duration) *shel
 	cmd := exec.Command("bash", "--norc", "--noprofile")
 	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), "CONSUL_HTTP_TOKEN=", "CONSUL_HTTP_ADDR="+s.net+"1:8500",
-		"PATH="+strings.Join([]string{first, filepath.Dir(bin["praetor"]), os.Getenv("PATH")}, string(os.PathListSeparator)))
+		"PATH="+strings.Join([]string{wrapperDir, filepath.Dir(bin["praetor"]), os.Getenv("PATH")}, string(os.PathListSeparator)))
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -108,10 +108,10 @@ func newShell(t testing.TB, bin map[string]string, patience time.Duration) *shel
 	return s
 }
 
-// freeNet returns a "127.A.B." that no other test uses until this one ends, of
+// reserveLoopbackNet returns a "127.A.B." that no other test uses until this one ends, of
 // this process or of another: whoever listens on its last address has it. A
 // and B are single digits, so that no text changes its length.
-func freeNet(t testing.TB) string {
+func reserveLoopbackNet(t testing.TB) string {
 	if l, err := net.Listen("tcp", "127.1.0.254:0"); err != nil {
 		t.Skipf("pages need the loopback network 127.0.0.0/8, not only 127.0.0.1: %v", err)
 	} else {
@@ -131,65 +131,65 @@ func freeNet(t testing.TB) string {
 
 var pageAddr = regexp.MustCompile(`\b127\.0\.0\.(\d+)`)
 
-// there replaces the addresses of the page by those of the test, here the
+// toActual replaces the addresses of the page by those of the test, here the
 // other way around, in hex too, as DNS names hold them.
-func (s *shell) there(text string) string {
-	text = s.ids.there(text)
+func (s *shell) toActual(text string) string {
+	text = s.ids.toActual(text)
 	return pageAddr.ReplaceAllString(strings.ReplaceAll(text, "localhost", "127.0.0.1"), s.net+"$1")
 }
 
-func (s *shell) here(text string) string {
+func (s *shell) toDocumented(text string) string {
 	var a, b int
 	if _, err := fmt.Sscanf(s.net, "127.%d.%d.", &a, &b); err != nil {
 		s.t.Fatal(err)
 	}
-	text = s.ids.here(strings.ReplaceAll(text, s.net, "127.0.0."))
+	text = s.ids.toDocumented(strings.ReplaceAll(text, s.net, "127.0.0."))
 	return strings.ReplaceAll(text, fmt.Sprintf("7f%02x%02x", a, b), "7f0000")
 }
 
-// play runs a command and returns the lines that it prints, with the UUIDs of
+// runCommand runs a command and returns the lines that it prints, with the UUIDs of
 // the page, and its exit code.
-func (s *shell) play(c command, rewrite bool) ([]string, int, error) {
-	out, code, err := s.patiently(c, rewrite)
+func (s *shell) runCommand(c command, rewrite bool) ([]string, int, error) {
+	out, code, err := s.runWithRetry(c, rewrite)
 	s.ids.learn(c.output, out)
 	for i := range out {
-		out[i] = s.ids.here(out[i])
+		out[i] = s.ids.toDocumented(out[i])
 	}
 	return out, code, err
 }
 
-// asking is a command that changes nothing.
-var asking = regexp.MustCompile(`^(curl|dig|praetor (members|catalog|info|version|validate|kv get)) `)
+// readOnlyCommand is a command that changes nothing.
+var readOnlyCommand = regexp.MustCompile(`^(curl|dig|praetor (members|catalog|info|version|validate|kv get)) `)
 
-// acting is a curl that changes something, or waits for a change.
-var acting = regexp.MustCompile(` (-X|-d|-o|--data-binary) |[?&]index=`)
+// writeOrBlockingCurl is a curl that changes something, or waits for a change.
+var writeOrBlockingCurl = regexp.MustCompile(` (-X|-d|-o|--data-binary) |[?&]index=`)
 
-// patiently runs a command. One that only asks is asked again while its answer is
+// runWithRetry runs a command. One that only asks is asked again while its answer is
 // not what the page shows: changes take a moment, and a reader types slower than a
 // test.
-func (s *shell) patiently(c command, rewrite bool) ([]string, int, error) {
-	tick := time.NewTicker(pollEvery)
+func (s *shell) runWithRetry(c command, rewrite bool) ([]string, int, error) {
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	deadline := time.After(s.patience)
-	asks := asking.MatchString(c.line+" ") && !acting.MatchString(c.line)
-	for last, calm := []string(nil), 0; ; <-tick.C {
+	deadline := time.After(s.pollTimeout)
+	readOnly := readOnlyCommand.MatchString(c.line+" ") && !writeOrBlockingCurl.MatchString(c.line)
+	for last, unchanged := []string(nil), 0; ; <-tick.C {
 		out, code, err := s.run(c.line)
-		if err != nil || !asks || match(c.output, out, textMark, alike) == nil {
+		if err != nil || !readOnly || match(c.output, out, textEllipsis, equivalent) == nil {
 			return out, code, err
 		}
-		if calm++; !slices.EqualFunc(last, out, alike) {
-			calm = 0
+		if unchanged++; !slices.EqualFunc(last, out, equivalent) {
+			unchanged = 0
 		}
-		if rewrite && calm == calmPolls {
+		if rewrite && unchanged == stablePollCount {
 			return out, code, nil
 		}
 		last = out
 		if !rewrite { // back off, because each poll starts a process
-			tick.Reset(pollEvery * time.Duration(min(1+calm, 10)))
+			tick.Reset(pollInterval * time.Duration(min(1+unchanged, 10)))
 		}
 		select {
 		case <-deadline:
-			s.patience = 0
+			s.pollTimeout = 0
 			return out, code, nil
 		default:
 		}
@@ -199,121 +199,121 @@ func (s *shell) patiently(c command, rewrite bool) ([]string, int, error) {
 // run types a line into bash. After a line that starts an agent it waits until
 // that answers, and after a kill until the process has ended.
 func (s *shell) run(line string) (out []string, code int, err error) {
-	typed := s.there(line)
-	starts := strings.HasSuffix(line, "&")
-	if starts && !strings.Contains(line, ">") {
+	translated := s.toActual(line)
+	background := strings.HasSuffix(line, "&")
+	if background && !strings.Contains(line, ">") {
 		return nil, 0, errors.New("what runs in the background would write into the reader's terminal: add >FILE 2>&1")
 	}
-	out, code, err = s.bash(typed)
+	out, code, err = s.eval(translated)
 	for len(out) > 0 && out[len(out)-1] == "" {
 		out = out[:len(out)-1]
 	}
 	for i := range out {
-		out[i] = s.here(out[i])
+		out[i] = s.toDocumented(out[i])
 	}
-	if whom, kills := strings.CutPrefix(typed, "kill "); kills && err == nil {
-		_, _, err = s.bash("wait " + strings.TrimPrefix(whom, "-9 "))
+	if target, isKill := strings.CutPrefix(translated, "kill "); isKill && err == nil {
+		_, _, err = s.eval("wait " + strings.TrimPrefix(target, "-9 "))
 	}
-	if starts && err == nil {
-		s.runs = true
-		err = s.comesUp(typed)
+	if background && err == nil {
+		s.agentStarted = true
+		err = s.waitForAgent(translated)
 	}
 	return out, code, err
 }
 
-// notice is what bash says about a process that was killed: a terminal has it,
+// jobKilledNotice is what bash says about a process that was killed: a terminal has it,
 // too, at some later prompt.
-var notice = regexp.MustCompile(`^bash: line \d+: +\d+ (Killed|Terminated) `)
+var jobKilledNotice = regexp.MustCompile(`^bash: line \d+: +\d+ (Killed|Terminated) `)
 
-// bash lets bash run a line, and returns what it prints and its exit code.
-func (s *shell) bash(line string) (out []string, code int, err error) {
+// eval lets bash run a line, and returns what it prints and its exit code.
+func (s *shell) eval(line string) (out []string, code int, err error) {
 	quoted := "'" + strings.ReplaceAll(line, "'", `'\''`) + "'"
-	if _, err := fmt.Fprintf(s.in, "eval %s </dev/null; printf '\\n%s%%d\\n' $?\n", quoted, stopsHere); err != nil {
+	if _, err := fmt.Fprintf(s.in, "eval %s </dev/null; printf '\\n%s%%d\\n' $?\n", quoted, endMarker); err != nil {
 		return nil, 0, err
 	}
-	deadline := time.After(maxRun)
+	deadline := time.After(commandTimeout)
 	for {
 		select {
 		case text, ok := <-s.out:
 			if !ok {
 				return out, 0, errors.New("bash has ended")
 			}
-			if end, ok := strings.CutPrefix(text, stopsHere); ok {
+			if status, ok := strings.CutPrefix(text, endMarker); ok {
 				if n := len(out) - 1; out[n] == "" { // the output ended with its line
 					out = out[:n]
 				}
-				code, err = strconv.Atoi(end)
+				code, err = strconv.Atoi(status)
 				return out, code, err
 			}
-			if !notice.MatchString(text) {
+			if !jobKilledNotice.MatchString(text) {
 				out = append(out, text)
 			}
 		case <-deadline:
-			return out, 0, fmt.Errorf("does not end within %v", maxRun)
+			return out, 0, fmt.Errorf("does not end within %v", commandTimeout)
 		}
 	}
 }
 
 var (
-	clientFlag = regexp.MustCompile(`-client=(\S+)`)
-	aloneFlag  = regexp.MustCompile(` -(dev|bootstrap)( |$)`)
-	logFile    = regexp.MustCompile(`>(\S+)`)
+	clientFlag       = regexp.MustCompile(`-client=(\S+)`)
+	singleServerFlag = regexp.MustCompile(` -(dev|bootstrap)( |$)`)
+	logFile          = regexp.MustCompile(`>(\S+)`)
 )
 
-// comesUp waits until the agent that a line has started answers over HTTP, and,
+// waitForAgent waits until the agent that a line has started answers over HTTP, and,
 // if it is alone, until it leads.
-func (s *shell) comesUp(line string) error {
+func (s *shell) waitForAgent(line string) error {
 	ip := s.net + "1"
 	if m := clientFlag.FindStringSubmatch(line); m != nil {
 		ip = m[1]
 	}
-	tick := time.NewTicker(pollEvery)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
-	deadline := time.After(maxRun)
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: maxRun}
+	deadline := time.After(commandTimeout)
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: commandTimeout}
 	for {
 		resp, err := client.Get("http://" + ip + ":8500/v1/status/leader")
 		if err == nil {
 			body, _ := io.ReadAll(resp.Body)
 			resp.Body.Close()
-			if !aloneFlag.MatchString(line) || resp.StatusCode == http.StatusOK && len(body) > len(`""`+"\n") {
+			if !singleServerFlag.MatchString(line) || resp.StatusCode == http.StatusOK && len(body) > len(`""`+"\n") {
 				return nil
 			}
 		}
-		if _, ended, err := s.bash("kill -0 $!"); err != nil || ended != 0 {
+		if _, code, err := s.eval("kill -0 $!"); err != nil || code != 0 {
 			log, _ := os.ReadFile(filepath.Join(s.dir, logFile.FindStringSubmatch(line)[1]))
 			return fmt.Errorf("the agent ended: %v\n%s", err, log)
 		}
 		select {
 		case <-tick.C:
 		case <-deadline:
-			return fmt.Errorf("the agent at %s does not come up within %v: %v", ip, maxRun, err)
+			return fmt.Errorf("the agent at %s does not come up within %v: %v", ip, commandTimeout, err)
 		}
 	}
 }
 
-// left returns the agents that still run at the end of a page. They would keep
+// runningJobs returns the agents that still run at the end of a page. They would keep
 // the addresses that those of the next page need.
-func (s *shell) left() (out []string, err error) {
-	out, _, err = s.bash("jobs -r")
+func (s *shell) runningJobs() (out []string, err error) {
+	out, _, err = s.eval("jobs -r")
 	return out, err
 }
 
-// lines splits output into lines, without the end of the last.
-func lines(text string) []string {
+// splitLines splits output into lines, without the end of the last.
+func splitLines(text string) []string {
 	if text = strings.TrimRight(text, "\n"); text == "" {
 		return nil
 	}
 	return strings.Split(text, "\n")
 }
 
-// simulator returns a "sim run" with these arguments, of the code with the bug,
+// simCommand returns a "sim run" with these arguments, of the code with the bug,
 // which was planted, or of that without if bug is "".
-func (s *shell) simulator(ctx context.Context, bug string, args []string) (*exec.Cmd, error) {
+func (s *shell) simCommand(ctx context.Context, bug string, args []string) (*exec.Cmd, error) {
 	path := s.bin["sim"]
 	if bug != "" {
 		var err error
-		if path, err = planted(); err != nil {
+		if path, err = buildPlantedSim(); err != nil {
 			return nil, err
 		}
 	}
@@ -328,5 +328,5 @@ func (s *shell) saveFile(name string, body []string) error {
 	if name != filepath.Base(name) || name == "." || name == ".." {
 		return fmt.Errorf("%q: files of a page have no folders", name)
 	}
-	return os.WriteFile(filepath.Join(s.dir, name), []byte(s.there(strings.Join(body, "\n"))+"\n"), 0o644)
+	return os.WriteFile(filepath.Join(s.dir, name), []byte(s.toActual(strings.Join(body, "\n"))+"\n"), 0o644)
 }

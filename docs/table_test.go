@@ -11,13 +11,13 @@ import (
 var delimiterRow = regexp.MustCompile(`^[ :|-]*(-[ :]*\||\|[ :]*-)[ :|-]*$`)
 
 // emptyTables returns the numbers of the lines at which a table ends without a row.
-func emptyTables(lines []string) (at []int) {
+func emptyTables(lines []string) (lineNumbers []int) {
 	for i, line := range lines {
 		if delimiterRow.MatchString(line) && (i+1 == len(lines) || !strings.Contains(lines[i+1], "|")) {
-			at = append(at, i+1)
+			lineNumbers = append(lineNumbers, i+1)
 		}
 	}
-	return at
+	return lineNumbers
 }
 
 func TestNoTableIsEmpty(t *testing.T) {
@@ -25,7 +25,7 @@ func TestNoTableIsEmpty(t *testing.T) {
 	if got := emptyTables(sample); !slices.Equal(got, []int{2, 10}) {
 		t.Errorf("empty tables of the sample: lines %v, want 2 and 10", got)
 	}
-	for _, file := range pages(t) {
+	for _, file := range listPages(t) {
 		p, err := readPage(file)
 		if err != nil {
 			t.Fatal(err)

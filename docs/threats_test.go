@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestEachRowOfTheThreatModelNamesATestThatExists(t *testing.T) {
+func TestThreatModelCitesExistingTests(t *testing.T) {
 	tests := map[string]bool{}
 	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	err := filepath.WalkDir("..", func(path string, _ fs.DirEntry, err error) error {
@@ -22,9 +22,9 @@ func TestEachRowOfTheThreatModelNamesATestThatExists(t *testing.T) {
 		}
 		return err
 	})
-	page, e := os.ReadFile("manual/security.md")
-	if err != nil || e != nil {
-		t.Fatal(err, e)
+	page, readErr := os.ReadFile("manual/security.md")
+	if err != nil || readErr != nil {
+		t.Fatal(err, readErr)
 	}
 	_, table, _ := strings.Cut(string(page), "| tested by |\n|---|---|---|---|\n")
 	table, _, _ = strings.Cut(table, "\n\n")

@@ -52,14 +52,14 @@ func BenchmarkChanges(b *testing.B) {
 	write(1_000_000, key)
 	since := index
 	write(10, func(i int) string { return key(i * 99_991) })
-	for name, ask := range map[string]func() (Changes, uint64){
+	for name, query := range map[string]func() (Changes, uint64){
 		"since":      func() (Changes, uint64) { return s.Changes("app/", since, nil) },
-		"everything": func() (Changes, uint64) { return allChanges(s, "app/", since) },
+		"everything": func() (Changes, uint64) { return changesByFullScan(s, "app/", since) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if c, _ := ask(); len(c.Updated) != 10 {
+				if c, _ := query(); len(c.Updated) != 10 {
 					b.Fatalf("%d keys are updated", len(c.Updated))
 				}
 			}
@@ -67,10 +67,10 @@ func BenchmarkChanges(b *testing.B) {
 	}
 }
 
-// queue returns a store with a queue in which so many jobs are done, each
+// newQueueStore returns a store with a queue in which so many jobs are done, each
 // deleted by itself, and three wait; a third of the jobs were in another one,
 // long ago.
-func queue(b *testing.B, done int) *State {
+func newQueueStore(b *testing.B, done int) *State {
 	s, index := New(), uint64(0)
 	apply := func(op Op, key string) {
 		index++
@@ -97,7 +97,7 @@ func queue(b *testing.B, done int) *State {
 // BenchmarkListBesideTombstones lists a few keys beside very many deleted ones,
 // and compares that with visiting every tombstone.
 func BenchmarkListBesideTombstones(b *testing.B) {
-	s := queue(b, 200_000)
+	s := newQueueStore(b, 200_000)
 	pruned := func(prefix string) uint64 {
 		_, index := s.List(prefix, nil)
 		return index
@@ -113,14 +113,14 @@ func BenchmarkListBesideTombstones(b *testing.B) {
 	}
 	for _, prefix := range []string{"queue/", "old/", "old/queue/0"} {
 		want := scan(prefix)
-		for _, how := range []struct {
+		for _, method := range []struct {
 			name  string
 			index func(string) uint64
 		}{{"pruned", pruned}, {"scan", scan}} {
-			b.Run(prefix+"="+how.name, func(b *testing.B) {
+			b.Run(prefix+"="+method.name, func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
-					if got := how.index(prefix); got != want {
+					if got := method.index(prefix); got != want {
 						b.Fatal(got)
 					}
 				}
@@ -132,7 +132,7 @@ func BenchmarkListBesideTombstones(b *testing.B) {
 // BenchmarkReap forgets the oldest fifteenth of very many tombstones, as every
 // server does each minute.
 func BenchmarkReap(b *testing.B) {
-	s := queue(b, 200_000)
+	s := newQueueStore(b, 200_000)
 	b.ReportAllocs()
 	for b.Loop() {
 		txn := s.Txn()

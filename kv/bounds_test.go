@@ -7,7 +7,7 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-func TestANodeHasABoundedNumberOfSessions(t *testing.T) {
+func TestSessionsPerNodeAreLimited(t *testing.T) {
 	txn := New().Txn()
 	txn.sessions().counts.Insert("n1", MaxNodeSessions-1)
 	create := func(id, node string) error {
@@ -31,29 +31,29 @@ func TestAbandonWakesAllWaiters(t *testing.T) {
 	txn.Apply(2, Command{Op: OpSessionCreate, Create: &Session{ID: "s", Node: "n1", Behavior: BehaviorRelease}})
 	s := txn.Commit()
 	waiters := map[string]*radix.Waiter{}
-	wait := func(what string) *radix.Waiter {
-		waiters[what] = radix.NewWaiter(nil)
-		return waiters[what]
+	newWaiter := func(name string) *radix.Waiter {
+		waiters[name] = radix.NewWaiter(nil)
+		return waiters[name]
 	}
-	s.Get("a", wait("a key"))
-	s.Get("b", wait("an absent key"))
-	s.List("a", wait("a prefix"))
-	s.Changes("", 2, wait("changes"))
-	s.Session("s", wait("a session"))
-	s.Sessions(wait("all sessions"))
-	s.NodeSessions("n1", wait("the sessions of a node"))
-	s.NodeSessions("n2", wait("the sessions of another"))
+	s.Get("a", newWaiter("a key"))
+	s.Get("b", newWaiter("an absent key"))
+	s.List("a", newWaiter("a prefix"))
+	s.Changes("", 2, newWaiter("changes"))
+	s.Session("s", newWaiter("a session"))
+	s.Sessions(newWaiter("all sessions"))
+	s.NodeSessions("n1", newWaiter("the sessions of a node"))
+	s.NodeSessions("n2", newWaiter("the sessions of another"))
 	s.Abandon()
-	for what, w := range waiters {
+	for name, w := range waiters {
 		if !w.Fired() {
-			t.Errorf("who waits for %s is not woken", what)
+			t.Errorf("who waits for %s is not woken", name)
 		}
 	}
 }
 
 // A new session may have the ID of one that has ended. The timer of the old
 // session must not end the new one.
-func TestATimerEndsOnlyTheSessionThatStartedIt(t *testing.T) {
+func TestTimerEndsOnlyItsOwnSession(t *testing.T) {
 	s, index := New(), uint64(0)
 	apply := func(c Command) {
 		t.Helper()
@@ -64,32 +64,32 @@ func TestATimerEndsOnlyTheSessionThatStartedIt(t *testing.T) {
 		}
 		s = txn.Commit()
 	}
-	begin := Command{Op: OpSessionCreate, Create: &Session{ID: "s", Node: "n1", Behavior: BehaviorRelease, TTL: 1, LockDelay: 1}}
-	timers := func(first Command) []Timer {
-		apply(first)
+	create := Command{Op: OpSessionCreate, Create: &Session{ID: "s", Node: "n1", Behavior: BehaviorRelease, TTL: 1, LockDelay: 1}}
+	applyAndGetTimers := func(c Command) []Timer {
+		apply(c)
 		return s.Timers()
 	}
-	live := timers(begin)
+	firstTTL := applyAndGetTimers(create)
 	apply(Command{Op: OpAcquire, Key: "a", Session: "s"})
-	delayed := timers(Command{Op: OpSessionDestroy, Session: "s"})
-	if s.Running(live[0]) || !s.Running(delayed[0]) {
-		t.Errorf("of a session that ended: its TTL runs %v, its delay %v", s.Running(live[0]), s.Running(delayed[0]))
+	firstDelay := applyAndGetTimers(Command{Op: OpSessionDestroy, Session: "s"})
+	if s.Running(firstTTL[0]) || !s.Running(firstDelay[0]) {
+		t.Errorf("of a session that ended: its TTL runs %v, its delay %v", s.Running(firstTTL[0]), s.Running(firstDelay[0]))
 	}
-	apply(delayed[0].End())
-	again := timers(begin)
+	apply(firstDelay[0].End())
+	secondTTL := applyAndGetTimers(create)
 	apply(Command{Op: OpAcquire, Key: "a", Session: "s"})
-	later := timers(Command{Op: OpSessionDestroy, Session: "s"})
-	apply(begin)
+	secondDelay := applyAndGetTimers(Command{Op: OpSessionDestroy, Session: "s"})
+	apply(create)
 	for _, tc := range []struct {
-		what  string
+		name  string
 		timer Timer
 		want  bool
 	}{
-		{"the TTL of the first", live[0], false}, {"the TTL of the second", again[0], false}, {"the TTL of the third", s.Timers()[0], true},
-		{"the first delay", delayed[0], false}, {"the second delay", later[0], true},
+		{"the TTL of the first", firstTTL[0], false}, {"the TTL of the second", secondTTL[0], false}, {"the TTL of the third", s.Timers()[0], true},
+		{"the first delay", firstDelay[0], false}, {"the second delay", secondDelay[0], true},
 	} {
 		if got := s.Running(tc.timer); got != tc.want {
-			t.Errorf("%s runs: %v, want %v", tc.what, got, tc.want)
+			t.Errorf("%s runs: %v, want %v", tc.name, got, tc.want)
 		}
 	}
 }

@@ -11,47 +11,47 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// follower keeps a copy of the keys under a prefix by applying changes.
-type follower struct {
-	prefix string
-	since  uint64
-	known  map[string]Entry
+// mirror keeps a copy of the keys under a prefix by applying changes.
+type mirror struct {
+	prefix  string
+	since   uint64
+	entries map[string]Entry
 }
 
-// follow asks a state, which has the log up to index, for changes and applies
+// update asks a state, which has the log up to index, for changes and applies
 // them. It reports whether it had to replace its whole copy.
-func (f *follower) follow(s *State, index uint64) (anew bool) {
-	since := f.since
+func (m *mirror) update(s *State, index uint64) (replaced bool) {
+	since := m.since
 	if since > index {
 		since = 0 // the state is an older one
 	}
-	c, _ := s.Changes(f.prefix, since, nil)
+	c, _ := s.Changes(m.prefix, since, nil)
 	if !c.Complete {
-		f.known = map[string]Entry{}
+		m.entries = map[string]Entry{}
 	}
 	for _, d := range c.Deleted {
-		delete(f.known, d.Key)
+		delete(m.entries, d.Key)
 	}
 	for _, e := range slices.Concat(c.Added, c.Updated) {
-		f.known[e.Key] = *e
+		m.entries[e.Key] = *e
 	}
-	f.since = index
+	m.since = index
 	return !c.Complete
 }
 
 // A client that applies the changes has the same keys as the store: after any
 // commands, after reaps that forget deletions, after the restore of a saved
 // state, and when some answers come from a server that lags.
-func TestApplyingTheChangesGivesTheSameKeys(t *testing.T) {
+func TestApplyingChangesReproducesStore(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 5))
 	s := New()
 	states := []*State{s} // by index
-	var followers []*follower
+	var mirrors []*mirror
 	for range 20 {
 		prefix := randomKey(rng)
-		followers = append(followers, &follower{prefix: prefix[:rng.IntN(len(prefix)+1)]})
+		mirrors = append(mirrors, &mirror{prefix: prefix[:rng.IntN(len(prefix)+1)]})
 	}
-	told, anew := 0, 0
+	updates, fullUpdates := 0, 0
 	for index := uint64(1); index <= 6000; index++ {
 		txn := s.Txn()
 		if rng.IntN(300) == 0 {
@@ -61,7 +61,7 @@ func TestApplyingTheChangesGivesTheSameKeys(t *testing.T) {
 		}
 		s = txn.Commit()
 		states = append(states, s)
-		for _, f := range followers {
+		for _, m := range mirrors {
 			at := index
 			switch rng.IntN(20) {
 			default:
@@ -70,27 +70,27 @@ func TestApplyingTheChangesGivesTheSameKeys(t *testing.T) {
 				at -= min(at, rng.Uint64N(10)) // a server that lags
 			case 1, 2:
 			}
-			told++
-			if f.follow(states[at], at) {
-				anew++
+			updates++
+			if m.update(states[at], at) {
+				fullUpdates++
 			}
 			want := map[string]Entry{}
-			list, _ := states[at].List(f.prefix, nil)
+			list, _ := states[at].List(m.prefix, nil)
 			for _, e := range list {
 				want[e.Key] = *e
 			}
-			if !maps.EqualFunc(f.known, want, equal) {
-				t.Fatalf("%d: under %q the follower has %v, the store %v", at, f.prefix, f.known, want)
+			if !maps.EqualFunc(m.entries, want, equalEntries) {
+				t.Fatalf("%d: under %q the follower has %v, the store %v", at, m.prefix, m.entries, want)
 			}
 		}
 	}
-	if anew < told/20 || anew > told/2 {
-		t.Errorf("%d of %d answers were whole: one kind is hardly tested", anew, told)
+	if fullUpdates < updates/20 || fullUpdates > updates/2 {
+		t.Errorf("%d of %d answers were whole: one kind is hardly tested", fullUpdates, updates)
 	}
 }
 
-// allChanges returns the same as Changes, but reads everything.
-func allChanges(s *State, prefix string, since uint64) (c Changes, index uint64) {
+// changesByFullScan returns the same as Changes, but reads everything.
+func changesByFullScan(s *State, prefix string, since uint64) (c Changes, index uint64) {
 	list, index := s.List(prefix, nil)
 	if c.Complete = since > 0 && since >= s.deleted.floor; !c.Complete {
 		c.Added = list
@@ -115,7 +115,7 @@ func allChanges(s *State, prefix string, since uint64) (c Changes, index uint64)
 // batched, and after reaps and both kinds of restore. A client that is up to
 // date must cost nothing. The answer's index is higher than the client's if and
 // only if something has changed.
-func TestChangesAgreeWithAFullSearch(t *testing.T) {
+func TestChangesMatchFullScan(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	s := New()
 	saved, index := s, uint64(0)
@@ -145,32 +145,32 @@ func TestChangesAgreeWithAFullSearch(t *testing.T) {
 		since := index - rng.Uint64N(min(index, []uint64{4, 60}[rng.IntN(2)]))
 		prefix := randomKey(rng)
 		prefix = prefix[:rng.IntN(len(prefix)+1)]
-		got, at := s.Changes(prefix, since, nil)
-		want, wantAt := allChanges(s, prefix, since)
-		if d := cmp.Diff(want, got); d != "" || at != wantAt {
-			t.Fatalf("%d: changes of %q since %d: index %d, want %d\n%s", index, prefix, since, at, wantAt, d)
+		got, gotIndex := s.Changes(prefix, since, nil)
+		want, wantIndex := changesByFullScan(s, prefix, since)
+		if d := cmp.Diff(want, got); d != "" || gotIndex != wantIndex {
+			t.Fatalf("%d: changes of %q since %d: index %d, want %d\n%s", index, prefix, since, gotIndex, wantIndex, d)
 		}
-		something := !got.Complete || len(got.Added)+len(got.Updated)+len(got.Deleted) > 0
-		if something != (at > since) {
-			t.Fatalf("%d: changes of %q since %d: %+v, with index %d", index, prefix, since, got, at)
+		changed := !got.Complete || len(got.Added)+len(got.Updated)+len(got.Deleted) > 0
+		if changed != (gotIndex > since) {
+			t.Fatalf("%d: changes of %q since %d: %+v, with index %d", index, prefix, since, got, gotIndex)
 		}
 	}
 }
 
 // A waiter wakes if and only if the index of its answer moves, however the
 // commands are batched. The one exception is a reap, which wakes nobody.
-func TestABatchWakesTheWaitersWhoseIndexMoved(t *testing.T) {
+func TestBatchWakesWaitersWhoseIndexAdvanced(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	s := New()
-	var questions []*question
+	var queries []*keyQuery
 	for range 30 {
-		questions = append(questions, &question{key: randomKey(rng), prefix: rng.IntN(2) == 0})
+		queries = append(queries, &keyQuery{key: randomKey(rng), prefix: rng.IntN(2) == 0})
 	}
 	woken := 0
 	for index := uint64(0); index < 12_000; {
-		for _, q := range questions {
+		for _, q := range queries {
 			q.w = radix.NewWaiter(nil)
-			_, q.index = q.ask(s, q.w)
+			_, q.index = q.run(s, q.w)
 		}
 		txn := s.Txn()
 		for range 1 + rng.IntN(6) {
@@ -185,10 +185,10 @@ func TestABatchWakesTheWaitersWhoseIndexMoved(t *testing.T) {
 		}
 		s = txn.Commit()
 		txn.Notify()
-		for _, q := range questions {
-			_, now := q.ask(s, nil)
-			if q.w.Fired() != (now != q.index) {
-				t.Fatalf("%d: %q (prefix %v): index %d after %d, fired %v", index, q.key, q.prefix, now, q.index, q.w.Fired())
+		for _, q := range queries {
+			_, newIndex := q.run(s, nil)
+			if q.w.Fired() != (newIndex != q.index) {
+				t.Fatalf("%d: %q (prefix %v): index %d after %d, fired %v", index, q.key, q.prefix, newIndex, q.index, q.w.Fired())
 			}
 			if q.w.Fired() {
 				woken++

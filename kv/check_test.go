@@ -11,19 +11,19 @@ import (
 // check fails the test if s breaks an invariant of the package comment.
 func (s *State) check(t *testing.T) {
 	t.Helper()
-	x := s.sessions
-	for _, g := range []struct {
-		what       string
+	sess := s.sessions
+	for _, set := range []struct {
+		kind       string
 		tombstones tombstones
-		there      func(string) bool
+		exists     func(string) bool
 	}{
 		{"key", s.deleted, func(key string) bool { e, _ := s.Get(key, nil); return e != nil }},
-		{"session", x.ended, func(id string) bool { e, _ := s.Session(id, nil); return e != nil }},
-		{"node", x.endedOn, func(string) bool { return false }},
+		{"session", sess.ended, func(id string) bool { e, _ := s.Session(id, nil); return e != nil }},
+		{"node", sess.endedOn, func(string) bool { return false }},
 	} {
-		for key, tomb := range g.tombstones.since(0, "") {
-			if g.there(key) || tomb <= g.tombstones.floor {
-				t.Fatalf("tombstone of %s %q at %d, floor %d, and it is there: %v", g.what, key, tomb, g.tombstones.floor, g.there(key))
+		for key, tomb := range set.tombstones.since(0, "") {
+			if set.exists(key) || tomb <= set.tombstones.floor {
+				t.Fatalf("tombstone of %s %q at %d, floor %d, and it is there: %v", set.kind, key, tomb, set.tombstones.floor, set.exists(key))
 			}
 		}
 	}
@@ -41,7 +41,7 @@ func (s *State) checkLocks(t *testing.T) {
 			continue
 		}
 		held++
-		if x, _ := s.Session(e.Session, nil); x == nil {
+		if sess, _ := s.Session(e.Session, nil); sess == nil {
 			t.Fatalf("key %q is locked by session %q, which does not live", key, e.Session)
 		}
 		if !slices.Contains(s.Held(e.Session), key) {
@@ -60,22 +60,22 @@ func (s *State) checkLocks(t *testing.T) {
 // sessions.
 func (s *State) checkRows(t *testing.T) {
 	t.Helper()
-	x, nodes, checks := s.sessions, map[string]int{}, 0
-	for id, one := range x.byID.All("", nil) {
-		nodes[strings.ToLower(one.Node)]++
-		checks += len(one.Checks())
-		for _, check := range one.Checks() {
-			if got, _ := x.byCheck.Get(radix.Key(strings.ToLower(one.Node), check, id), nil); got != one {
+	trees, nodes, checks := s.sessions, map[string]int{}, 0
+	for id, sess := range trees.byID.All("", nil) {
+		nodes[strings.ToLower(sess.Node)]++
+		checks += len(sess.Checks())
+		for _, check := range sess.Checks() {
+			if got, _ := trees.byCheck.Get(radix.Key(strings.ToLower(sess.Node), check, id), nil); got != sess {
 				t.Fatalf("session %q is not found by its check %q", id, check)
 			}
 		}
 	}
-	if x.byCheck.Len() != checks || x.byNode.Len() != x.byID.Len() || x.counts.Len() != len(nodes) {
+	if trees.byCheck.Len() != checks || trees.byNode.Len() != trees.byID.Len() || trees.counts.Len() != len(nodes) {
 		t.Fatalf("%d sessions, %d by node, on %d nodes for %d; %d by check for %d",
-			x.byID.Len(), x.byNode.Len(), x.counts.Len(), len(nodes), x.byCheck.Len(), checks)
+			trees.byID.Len(), trees.byNode.Len(), trees.counts.Len(), len(nodes), trees.byCheck.Len(), checks)
 	}
 	for node, n := range nodes {
-		if got, _ := x.counts.Get(node, nil); got != n {
+		if got, _ := trees.counts.Get(node, nil); got != n {
 			t.Fatalf("node %q has %d sessions, counted are %d", node, n, got)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 var sample = Command{Op: OpCAS, Key: "a/b", Value: []byte("v"), Flags: 1 << 63, CAS: 300}
 
-func TestCommandHasTheFormatOfThePackageComment(t *testing.T) {
+func TestCommandEncodingMatchesDocumentedFormat(t *testing.T) {
 	want := "\x01\x01\x03a/b\x01v" + "\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01" + "\xac\x02"
 	if got := AppendCommand(nil, sample); string(got) != want {
 		t.Errorf("got %q, want %q", got, want)
@@ -34,7 +34,7 @@ var sampleSession = &Session{
 	ServiceChecks: []ServiceCheck{{ID: "service:web", Namespace: "default"}},
 }
 
-func TestCommandsAboutSessionsSurviveTheLog(t *testing.T) {
+func TestSessionCommandsRoundTrip(t *testing.T) {
 	for _, want := range []Command{
 		{Op: OpAcquire, Key: "a", Value: []byte("v"), Flags: 3, Session: sampleSession.ID},
 		{Op: OpRelease, Key: "a", Value: []byte("v"), Session: sampleSession.ID},
@@ -49,13 +49,13 @@ func TestCommandsAboutSessionsSurviveTheLog(t *testing.T) {
 	}
 }
 
-func TestDecodeCommandRefuses(t *testing.T) {
+func TestDecodeCommandRejectsInvalidInput(t *testing.T) {
 	good := AppendCommand(nil, sample)
-	long := AppendCommand(nil, Command{Op: OpSet, Key: strings.Repeat("k", MaxKey+1)})
-	id := AppendCommand(nil, Command{Op: OpAcquire, Session: strings.Repeat("s", MaxSessionID+1)})
-	day := AppendCommand(nil, Command{Op: OpSessionCreate, Create: &Session{TTL: MaxSessionTTL + 1}})
-	many := AppendCommand(nil, Command{Op: OpSessionCreate, Create: &Session{NodeChecks: make([]string, MaxSessionChecks+1)}})
-	large := AppendCommand(nil, Command{Op: OpSet, Key: "k", Value: make([]byte, MaxValue+1)})
+	longKey := AppendCommand(nil, Command{Op: OpSet, Key: strings.Repeat("k", MaxKey+1)})
+	longID := AppendCommand(nil, Command{Op: OpAcquire, Session: strings.Repeat("s", MaxSessionID+1)})
+	longTTL := AppendCommand(nil, Command{Op: OpSessionCreate, Create: &Session{TTL: MaxSessionTTL + 1}})
+	manyChecks := AppendCommand(nil, Command{Op: OpSessionCreate, Create: &Session{NodeChecks: make([]string, MaxSessionChecks+1)}})
+	largeValue := AppendCommand(nil, Command{Op: OpSet, Key: "k", Value: make([]byte, MaxValue+1)})
 	for _, tc := range []struct {
 		name string
 		in   []byte
@@ -66,11 +66,11 @@ func TestDecodeCommandRefuses(t *testing.T) {
 		{"an unknown operation", append([]byte{1, 99}, good[2:]...), wire.ErrNewer},
 		{"a cut command", good[:len(good)-1], wire.ErrShort},
 		{"bytes left over", append(good[:len(good):len(good)], 0), wire.ErrTrailing},
-		{"a long key", long, wire.ErrTooLong},
-		{"a large value", large, wire.ErrTooLong},
-		{"a long session", id, wire.ErrTooLong},
-		{"a TTL of more than a day", day, wire.ErrValue},
-		{"many checks", many, wire.ErrTooLong},
+		{"a long key", longKey, wire.ErrTooLong},
+		{"a large value", largeValue, wire.ErrTooLong},
+		{"a long session", longID, wire.ErrTooLong},
+		{"a TTL of more than a day", longTTL, wire.ErrValue},
+		{"many checks", manyChecks, wire.ErrTooLong},
 	} {
 		if _, err := DecodeCommand(tc.in); !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
@@ -113,13 +113,13 @@ func TestValidate(t *testing.T) {
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", tc.name, err, tc.want)
 		}
-		if _, applied := New().Txn().Apply(1, tc.c); (applied == nil) != (err == nil) {
-			t.Errorf("%s: Validate says %v, Apply %v", tc.name, err, applied)
+		if _, applyErr := New().Txn().Apply(1, tc.c); (applyErr == nil) != (err == nil) {
+			t.Errorf("%s: Validate says %v, Apply %v", tc.name, err, applyErr)
 		}
 	}
 }
 
-func TestStateSharesNoMemoryWithTheMessage(t *testing.T) {
+func TestApplyCopiesValue(t *testing.T) {
 	b := AppendCommand(nil, Command{Op: OpSet, Key: "k", Value: []byte("old")})
 	c, _ := DecodeCommand(b)
 	txn := New().Txn()
@@ -130,9 +130,9 @@ func TestStateSharesNoMemoryWithTheMessage(t *testing.T) {
 	}
 }
 
-func TestLoadRefusesADamagedSnapshot(t *testing.T) {
+func TestLoadRejectsCorruptSnapshot(t *testing.T) {
 	txn := New().Txn()
-	for i, c := range allKinds() {
+	for i, c := range commandsForAllFrameKinds() {
 		txn.Apply(uint64(i+1), c)
 	}
 	var b bytes.Buffer
@@ -176,8 +176,8 @@ func TestLoadRefusesADamagedSnapshot(t *testing.T) {
 	}
 }
 
-// allKinds returns commands that make a state with a frame of every kind.
-func allKinds() []Command {
+// commandsForAllFrameKinds returns commands that make a state with a frame of every kind.
+func commandsForAllFrameKinds() []Command {
 	s1, s2 := *sampleSession, Session{ID: "s2", Node: "n2", Behavior: BehaviorRelease, LockDelay: time.Second}
 	return []Command{
 		{Key: "a"}, {Key: "b"}, {Key: "a", Op: OpDelete},
@@ -194,8 +194,8 @@ func FuzzDecodeSession(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := DecodeSession(AppendSession(nil, s))
-		if d := cmp.Diff(s, again, cmpopts.EquateEmpty()); err != nil || d != "" {
+		decoded, err := DecodeSession(AppendSession(nil, s))
+		if d := cmp.Diff(s, decoded, cmpopts.EquateEmpty()); err != nil || d != "" {
 			t.Fatalf("decoding twice: %v\n%s", err, d)
 		}
 	})
@@ -203,7 +203,7 @@ func FuzzDecodeSession(f *testing.F) {
 
 func FuzzDecodeCommand(f *testing.F) {
 	f.Add(AppendCommand(nil, sample))
-	for _, c := range allKinds() {
+	for _, c := range commandsForAllFrameKinds() {
 		f.Add(AppendCommand(nil, c))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -211,8 +211,8 @@ func FuzzDecodeCommand(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := DecodeCommand(AppendCommand(nil, c))
-		if d := cmp.Diff(c, again, cmpopts.EquateEmpty()); err != nil || d != "" {
+		decoded, err := DecodeCommand(AppendCommand(nil, c))
+		if d := cmp.Diff(c, decoded, cmpopts.EquateEmpty()); err != nil || d != "" {
 			t.Fatalf("decoding twice: %v\n%s", err, d)
 		}
 		New().Txn().Apply(1, c)
@@ -221,7 +221,7 @@ func FuzzDecodeCommand(f *testing.F) {
 
 func FuzzLoad(f *testing.F) {
 	txn := New().Txn()
-	for i, c := range allKinds() {
+	for i, c := range commandsForAllFrameKinds() {
 		txn.Apply(uint64(i+1), c)
 	}
 	var b bytes.Buffer
@@ -233,7 +233,7 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		s.check(t)
-		if again := reload(t, s); again.Hash() != s.Hash() {
+		if loaded := reload(t, s); loaded.Hash() != s.Hash() {
 			t.Fatal("a state differs from its own snapshot")
 		}
 	})

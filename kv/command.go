@@ -91,11 +91,11 @@ func (c Command) Validate() error {
 		return validateID(c.Session)
 	case c.Op == OpDeleteTree: // the prefix may be empty
 		if len(c.Key) > MaxKey {
-			return fmt.Errorf("kv: prefix %q: %w: %d bytes, at most %d", clip(c.Key), ErrTooLarge, len(c.Key), MaxKey)
+			return fmt.Errorf("kv: prefix %q: %w: %d bytes, at most %d", abbreviate(c.Key), ErrTooLarge, len(c.Key), MaxKey)
 		}
 		return nil
 	case len(c.Value) > MaxValue:
-		return fmt.Errorf("kv: value of key %q: %w: %d bytes, at most %d", clip(c.Key), ErrTooLarge, len(c.Value), MaxValue)
+		return fmt.Errorf("kv: value of key %q: %w: %d bytes, at most %d", abbreviate(c.Key), ErrTooLarge, len(c.Value), MaxValue)
 	}
 	if c.Op == OpAcquire || c.Op == OpRelease {
 		if err := validateID(c.Session); err != nil {
@@ -114,27 +114,27 @@ func ValidateKey(key string) error {
 	case key == "":
 		return fmt.Errorf("kv: key: %w: it is empty", ErrInvalid)
 	case len(key) > MaxKey:
-		return fmt.Errorf("kv: key %q: %w: %d bytes, at most %d", clip(key), ErrTooLarge, len(key), MaxKey)
+		return fmt.Errorf("kv: key %q: %w: %d bytes, at most %d", abbreviate(key), ErrTooLarge, len(key), MaxKey)
 	case !utf8.ValidString(key):
-		return fmt.Errorf("kv: key %q: %w: it is not UTF-8", clip(key), ErrInvalid)
+		return fmt.Errorf("kv: key %q: %w: it is not UTF-8", abbreviate(key), ErrInvalid)
 	case strings.ContainsFunc(key, unicode.IsControl):
-		return fmt.Errorf("kv: key %q: %w: it has a control character", clip(key), ErrInvalid)
+		return fmt.Errorf("kv: key %q: %w: it has a control character", abbreviate(key), ErrInvalid)
 	}
 	for segment := range strings.SplitSeq(key, "/") {
 		if segment == "." || segment == ".." {
-			return fmt.Errorf("kv: key %q: %w: %q is no path segment", clip(key), ErrInvalid, segment)
+			return fmt.Errorf("kv: key %q: %w: %q is no path segment", abbreviate(key), ErrInvalid, segment)
 		}
 	}
 	return nil
 }
 
-// clip shortens a key for a message.
-func clip(key string) string {
-	const most = 64
-	if len(key) <= most {
+// abbreviate shortens a key for a message.
+func abbreviate(key string) string {
+	const maxLen = 64
+	if len(key) <= maxLen {
 		return key
 	}
-	return key[:most] + "..."
+	return key[:maxLen] + "..."
 }
 
 // AppendCommand appends the encoded form of c.

@@ -43,7 +43,7 @@
 // when each branch was last written.
 //
 // A deletion of very many keys takes no time: the store keeps the deleted
-// subtree instead of a tombstone for each key (cuts.go). No answer shows the
+// subtree instead of a tombstone for each key (prefix_tombstone.go). No answer shows the
 // difference.
 //
 // The invariants:

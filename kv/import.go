@@ -11,9 +11,9 @@ func Import(entries []*Entry) (*State, error) {
 			return nil, err
 		}
 		if e.Session != "" {
-			return nil, fmt.Errorf("kv: %w: key %q is locked", ErrInvalid, clip(e.Key))
+			return nil, fmt.Errorf("kv: %w: key %q is locked", ErrInvalid, abbreviate(e.Key))
 		}
-		t.date(e.ModifyIndex)
+		t.setDate(e.ModifyIndex)
 		t.entries.Insert(e.Key, e)
 	}
 	return t.Commit(), nil

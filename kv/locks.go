@@ -23,8 +23,8 @@ type sessionsTxn struct {
 	ended   tombstonesTxn
 	endedOn tombstonesTxn
 
-	begun []Timer
-	ends  []string // the sessions that ended since the last TakeEnded
+	startedTimers []Timer
+	endedIDs      []string // the sessions that ended since the last TakeEnded
 }
 
 func (s *sessions) txn() *sessionsTxn {
@@ -46,11 +46,11 @@ func (t *sessionsTxn) commit() *sessions {
 // If the session already holds the lock, acquire only writes.
 func (t *Txn) acquire(index uint64, c Command) (bool, error) {
 	if _, ok := t.sessions().byID.Get(c.Session); !ok {
-		lacksSession.Hit()
-		return false, fmt.Errorf("kv: acquire key %q: %w %q", clip(c.Key), ErrSession, c.Session)
+		rejectsUnknownSession.Hit()
+		return false, fmt.Errorf("kv: acquire key %q: %w %q", abbreviate(c.Key), ErrSession, c.Session)
 	}
 	if _, ok := t.sessions().delays.Get(c.Key); ok {
-		delaysLock.Hit()
+		rejectsDuringLockDelay.Hit()
 		return false, nil
 	}
 	e := &Entry{Key: c.Key, Value: c.Value, Flags: c.Flags, Session: c.Session, LockIndex: 1, CreateIndex: index}
@@ -61,7 +61,7 @@ func (t *Txn) acquire(index uint64, c Command) (bool, error) {
 		case c.Session:
 			e.LockIndex = old.LockIndex
 		default:
-			isLocked.Hit()
+			rejectsHeldLock.Hit()
 			return false, nil
 		}
 		e.CreateIndex = old.CreateIndex
@@ -74,7 +74,7 @@ func (t *Txn) acquire(index uint64, c Command) (bool, error) {
 func (t *Txn) release(index uint64, c Command) bool {
 	old, ok := t.entries.Get(c.Key)
 	if !ok || old.Session != c.Session {
-		isNotHolder.Hit()
+		rejectsRelease.Hit()
 		return false
 	}
 	e := &Entry{Key: c.Key, Value: c.Value, Flags: c.Flags, LockIndex: old.LockIndex, CreateIndex: old.CreateIndex}
@@ -84,49 +84,49 @@ func (t *Txn) release(index uint64, c Command) bool {
 
 // createSession creates a session. The caller must check that its node and
 // checks exist and are not critical, because only the catalog knows that.
-func (t *Txn) createSession(index uint64, x Session) error {
-	if _, ok := t.sessions().byID.Get(x.ID); ok {
-		return fmt.Errorf("kv: create session: %w: one with the ID %s lives", ErrSession, x.ID)
+func (t *Txn) createSession(index uint64, sess Session) error {
+	if _, ok := t.sessions().byID.Get(sess.ID); ok {
+		return fmt.Errorf("kv: create session: %w: one with the ID %s lives", ErrSession, sess.ID)
 	}
-	if n, _ := t.sessions().counts.Get(fold(x.Node)); n >= MaxNodeSessions {
-		return fmt.Errorf("kv: create session %s: %w: node %q has %d sessions, at most so many are possible", x.ID, ErrSession, x.Node, n)
+	if n, _ := t.sessions().counts.Get(foldName(sess.Node)); n >= MaxNodeSessions {
+		return fmt.Errorf("kv: create session %s: %w: node %q has %d sessions, at most so many are possible", sess.ID, ErrSession, sess.Node, n)
 	}
-	x.CreateIndex, x.ModifyIndex = index, index
-	t.sessions().begin(&x)
+	sess.CreateIndex, sess.ModifyIndex = index, index
+	t.sessions().add(&sess)
 	return nil
 }
 
-// begin stores a new session.
-func (t *sessionsTxn) begin(x *Session) {
-	node := fold(x.Node)
+// add stores a new session.
+func (t *sessionsTxn) add(sess *Session) {
+	node := foldName(sess.Node)
 	n, _ := t.counts.Get(node)
 	t.counts.Insert(node, n+1)
-	t.byID.Insert(x.ID, x)
-	t.byNode.Insert(radix.Key(node, x.ID), x)
-	for _, check := range x.Checks() {
-		t.byCheck.Insert(radix.Key(node, check, x.ID), x)
+	t.byID.Insert(sess.ID, sess)
+	t.byNode.Insert(radix.Key(node, sess.ID), sess)
+	for _, check := range sess.Checks() {
+		t.byCheck.Insert(radix.Key(node, check, sess.ID), sess)
 	}
-	t.ended.tombs.Delete(x.ID) // the session's ModifyIndex is newer
-	if x.TTL > 0 {
-		t.begun = append(t.begun, x.timer())
+	t.ended.tombs.Delete(sess.ID) // the session's ModifyIndex is newer
+	if sess.TTL > 0 {
+		t.startedTimers = append(t.startedTimers, sess.timer())
 	}
 }
 
-// forget removes a session that ended at index.
-func (t *sessionsTxn) forget(index uint64, x *Session) {
-	node := fold(x.Node)
+// remove removes a session that ended at index.
+func (t *sessionsTxn) remove(index uint64, sess *Session) {
+	node := foldName(sess.Node)
 	if n, _ := t.counts.Get(node); n > 1 {
 		t.counts.Insert(node, n-1)
 	} else {
 		t.counts.Delete(node)
 	}
-	t.byID.Delete(x.ID)
-	t.byNode.Delete(radix.Key(node, x.ID))
-	for _, check := range x.Checks() {
-		t.byCheck.Delete(radix.Key(node, check, x.ID))
+	t.byID.Delete(sess.ID)
+	t.byNode.Delete(radix.Key(node, sess.ID))
+	for _, check := range sess.Checks() {
+		t.byCheck.Delete(radix.Key(node, check, sess.ID))
 	}
-	t.endedOn.tombs.Date(index)
-	t.ended.tombs.Insert(x.ID, index)
+	t.endedOn.tombs.SetTimestamp(index)
+	t.ended.tombs.Insert(sess.ID, index)
 	t.endedOn.tombs.Insert(node, index)
 }
 
@@ -150,28 +150,28 @@ func (t *Txn) moveLock(key, from, to string) {
 // that releases the lock, or deletes the key, before the session ends spares
 // others the delay.
 func (t *Txn) Destroy(index uint64, id string) {
-	x, ok := t.sessions().byID.Get(id)
+	sess, ok := t.sessions().byID.Get(id)
 	if !ok {
 		return
 	}
 	prefix := radix.Under(id)
 	for row := range t.sessions().held.DeletePrefix(prefix).All("", nil) { // in one step, as there may be very many
 		key := row[len(prefix):]
-		if x.Behavior == BehaviorDelete {
+		if sess.Behavior == BehaviorDelete {
 			deletesWithSession.Hit()
 			t.remove(index, key)
 		} else {
 			e, _ := t.entries.Get(key)
-			free := *e
-			free.Session = ""
-			t.put(index, &free)
+			unlocked := *e
+			unlocked.Session = ""
+			t.put(index, &unlocked)
 		}
-		if x.LockDelay > 0 {
-			t.sessions().holdBack(Delay{Key: key, For: x.LockDelay, Index: index})
+		if sess.LockDelay > 0 {
+			t.sessions().startLockDelay(Delay{Key: key, For: sess.LockDelay, Index: index})
 		}
 	}
-	t.sessions().forget(index, x)
-	t.sessions().ends = append(t.sessions().ends, id)
+	t.sessions().remove(index, sess)
+	t.sessions().endedIDs = append(t.sessions().endedIDs, id)
 }
 
 // TakeEnded returns the IDs of the sessions that ended since the last call, in
@@ -180,9 +180,9 @@ func (t *Txn) TakeEnded() []string {
 	if t.sessionChanges == nil {
 		return nil
 	}
-	ends := t.sessionChanges.ends
-	t.sessionChanges.ends = nil
-	return ends
+	ids := t.sessionChanges.endedIDs
+	t.sessionChanges.endedIDs = nil
+	return ids
 }
 
 // HasSession reports whether a session exists, including the changes so far.
@@ -195,16 +195,16 @@ func (t *Txn) HasSession(id string) bool {
 // check is critical or was removed. If check is "", it ends all sessions of the
 // node, because the node was removed.
 func (t *Txn) Invalidate(index uint64, node, check string) {
-	rows, prefix := &t.sessions().byNode, radix.Under(fold(node))
+	rows, prefix := &t.sessions().byNode, radix.Under(foldName(node))
 	if check != "" {
 		rows, prefix = &t.sessions().byCheck, prefix+radix.Under(check)
 	}
 	var ids []string
-	for _, x := range rows.All(prefix) {
-		ids = append(ids, x.ID)
+	for _, sess := range rows.All(prefix) {
+		ids = append(ids, sess.ID)
 	}
 	for _, id := range ids {
-		endsSession.Hit()
+		invalidatesSession.Hit()
 		t.Destroy(index, id)
 	}
 }
@@ -216,15 +216,15 @@ func (t *Txn) Delayed(key string) bool {
 	return ok
 }
 
-// holdBack starts a lock-delay.
-func (t *sessionsTxn) holdBack(d Delay) {
+// startLockDelay starts a lock-delay.
+func (t *sessionsTxn) startLockDelay(d Delay) {
 	t.delays.Insert(d.Key, d)
-	t.begun = append(t.begun, d.timer())
+	t.startedTimers = append(t.startedTimers, d.timer())
 }
 
-// delayOver ends the key's lock-delay if it began at the given index. A later
+// endLockDelay ends the key's lock-delay if it began at the given index. A later
 // lock-delay goes on.
-func (t *Txn) delayOver(c Command) bool {
+func (t *Txn) endLockDelay(c Command) bool {
 	if d, ok := t.sessions().delays.Get(c.Key); !ok || d.Index != c.CAS {
 		return false
 	}
@@ -238,9 +238,9 @@ func (t *Txn) Begun() []Timer {
 	if t.sessionChanges == nil {
 		return nil
 	}
-	return t.sessionChanges.begun
+	return t.sessionChanges.startedTimers
 }
 
-// fold returns a node's name in lower case. Names that differ only in case mean
+// foldName returns a node's name in lower case. Names that differ only in case mean
 // the same node.
-func fold(name string) string { return strings.ToLower(name) }
+func foldName(name string) string { return strings.ToLower(name) }

@@ -25,25 +25,25 @@ type naiveLocks struct {
 	floors   map[string]uint64 // "session/" and "node/": highest forgotten index
 }
 
-func (n *naiveLocks) apply(index uint64, c Command) (ok, refused bool) {
-	e, there := n.keys[c.Key]
-	_, lives := n.sessions[c.Session]
+func (n *naiveLocks) apply(index uint64, c Command) (ok, rejected bool) {
+	e, exists := n.keys[c.Key]
+	_, sessionExists := n.sessions[c.Session]
 	_, delayed := n.delays[c.Key]
 	switch c.Op {
 	case OpSet:
 		n.put(index, c, e.Session, e.LockIndex)
 	case OpAcquire:
 		switch {
-		case !lives:
+		case !sessionExists:
 			return false, true
-		case delayed || there && e.Session != "" && e.Session != c.Session:
+		case delayed || exists && e.Session != "" && e.Session != c.Session:
 			return false, false
 		case e.Session == "":
 			e.LockIndex++
 		}
 		n.put(index, c, c.Session, e.LockIndex)
 	case OpRelease:
-		if !there || e.Session != c.Session {
+		if !exists || e.Session != c.Session {
 			return false, false
 		}
 		n.put(index, c, "", e.LockIndex)
@@ -53,13 +53,13 @@ func (n *naiveLocks) apply(index uint64, c Command) (ok, refused bool) {
 		if _, ok := n.sessions[c.Create.ID]; ok {
 			return false, true
 		}
-		x := *c.Create
-		x.CreateIndex, x.ModifyIndex = index, index
-		n.sessions[x.ID] = x
-		delete(n.ended, "session/"+x.ID)
+		sess := *c.Create
+		sess.CreateIndex, sess.ModifyIndex = index, index
+		n.sessions[sess.ID] = sess
+		delete(n.ended, "session/"+sess.ID)
 	case OpSessionDestroy:
-		if lives {
-			n.end(index, c.Session)
+		if sessionExists {
+			n.destroy(index, c.Session)
 		}
 	case OpDelayOver:
 		if d, ok := n.delays[c.Key]; !ok || d.Index != c.CAS {
@@ -67,52 +67,52 @@ func (n *naiveLocks) apply(index uint64, c Command) (ok, refused bool) {
 		}
 		delete(n.delays, c.Key)
 	case OpReap:
-		for what, at := range n.ended {
-			if kind := what[:strings.Index(what, "/")+1]; at <= c.CAS {
-				delete(n.ended, what)
-				n.floors[kind] = max(n.floors[kind], at)
+		for key, endIndex := range n.ended {
+			if kind := key[:strings.Index(key, "/")+1]; endIndex <= c.CAS {
+				delete(n.ended, key)
+				n.floors[kind] = max(n.floors[kind], endIndex)
 			}
 		}
 	}
 	return true, false
 }
 
-func (n *naiveLocks) put(index uint64, c Command, session string, locks uint64) {
-	old, there := n.keys[c.Key]
-	e := Entry{Key: c.Key, Value: c.Value, Session: session, LockIndex: locks, CreateIndex: index, ModifyIndex: index}
-	if there {
+func (n *naiveLocks) put(index uint64, c Command, session string, lockIndex uint64) {
+	old, exists := n.keys[c.Key]
+	e := Entry{Key: c.Key, Value: c.Value, Session: session, LockIndex: lockIndex, CreateIndex: index, ModifyIndex: index}
+	if exists {
 		e.CreateIndex = old.CreateIndex
-		if same := old; sameContent(&same, &e) {
+		if oldCopy := old; sameContent(&oldCopy, &e) {
 			return
 		}
 	}
 	n.keys[c.Key] = e
 }
 
-func (n *naiveLocks) end(index uint64, id string) {
-	x := n.sessions[id]
+func (n *naiveLocks) destroy(index uint64, id string) {
+	sess := n.sessions[id]
 	delete(n.sessions, id)
-	n.ended["session/"+id], n.ended["node/"+strings.ToLower(x.Node)] = index, index
+	n.ended["session/"+id], n.ended["node/"+strings.ToLower(sess.Node)] = index, index
 	for key, e := range n.keys {
 		if e.Session != id {
 			continue
 		}
-		if x.Behavior == BehaviorDelete {
+		if sess.Behavior == BehaviorDelete {
 			delete(n.keys, key)
 		} else {
 			e.Session, e.ModifyIndex = "", index
 			n.keys[key] = e
 		}
-		if x.LockDelay > 0 {
-			n.delays[key] = Delay{Key: key, For: x.LockDelay, Index: index}
+		if sess.LockDelay > 0 {
+			n.delays[key] = Delay{Key: key, For: sess.LockDelay, Index: index}
 		}
 	}
 }
 
 func (n *naiveLocks) invalidate(index uint64, node, check string) {
-	for id, x := range n.sessions {
-		if strings.EqualFold(x.Node, node) && (check == "" || slices.Contains(x.Checks(), check)) {
-			n.end(index, id)
+	for id, sess := range n.sessions {
+		if strings.EqualFold(sess.Node, node) && (check == "" || slices.Contains(sess.Checks(), check)) {
+			n.destroy(index, id)
 		}
 	}
 }
@@ -120,73 +120,73 @@ func (n *naiveLocks) invalidate(index uint64, node, check string) {
 // list returns the sessions that keep accepts, and the index of the answer.
 func (n *naiveLocks) list(keep func(Session) bool, kind, name string) (all []Session, index uint64) {
 	index = n.floors[kind]
-	for what, at := range n.ended {
-		if what == kind+name || name == "" && strings.HasPrefix(what, kind) {
-			index = max(index, at)
+	for key, endIndex := range n.ended {
+		if key == kind+name || name == "" && strings.HasPrefix(key, kind) {
+			index = max(index, endIndex)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(n.sessions)) {
-		if x := n.sessions[id]; keep(x) {
-			all, index = append(all, x), max(index, x.ModifyIndex)
+		if sess := n.sessions[id]; keep(sess) {
+			all, index = append(all, sess), max(index, sess.ModifyIndex)
 		}
 	}
 	return all, index
 }
 
-// lookup is a question about sessions, with its last answer and a waiter for
+// sessionQuery is a question about sessions, with its last answer and a waiter for
 // the next.
-type lookup struct {
+type sessionQuery struct {
 	kind, name string // "session/" and an ID, "node/" and a name, or "node/" and "": all
-	answer     []Session
+	result     []Session
 	index      uint64
 	w          *radix.Waiter
 }
 
-func (l *lookup) ask(s *State, w *radix.Waiter) (answer []Session, index uint64) {
+func (q *sessionQuery) run(s *State, w *radix.Waiter) (result []Session, index uint64) {
 	var all []*Session
 	switch {
-	case l.kind == "session/":
-		var x *Session
-		if x, index = s.Session(l.name, w); x != nil {
-			all = append(all, x)
+	case q.kind == "session/":
+		var sess *Session
+		if sess, index = s.Session(q.name, w); sess != nil {
+			all = append(all, sess)
 		}
-	case l.name == "":
+	case q.name == "":
 		all, index = s.Sessions(w)
 	default:
-		all, index = s.NodeSessions(l.name, w)
+		all, index = s.NodeSessions(q.name, w)
 	}
-	for _, x := range all {
-		answer = append(answer, *x)
+	for _, sess := range all {
+		result = append(result, *sess)
 	}
-	return answer, index
+	return result, index
 }
 
 // check asks again. The answer must be that of the naive sessions, its index
 // must not have moved backwards, and the waiter must have fired if and only if
 // the answer has changed.
-func (l *lookup) check(t *testing.T, s *State, n *naiveLocks) {
+func (q *sessionQuery) check(t *testing.T, s *State, n *naiveLocks) {
 	t.Helper()
-	got, index := l.ask(s, nil)
-	want, wantIndex := n.list(func(x Session) bool {
-		return l.name == "" || l.kind == "session/" && x.ID == l.name || l.kind == "node/" && strings.EqualFold(x.Node, l.name)
-	}, l.kind, strings.ToLower(l.name))
-	if l.kind == "session/" && len(want) == 1 {
+	got, index := q.run(s, nil)
+	want, wantIndex := n.list(func(sess Session) bool {
+		return q.name == "" || q.kind == "session/" && sess.ID == q.name || q.kind == "node/" && strings.EqualFold(sess.Node, q.name)
+	}, q.kind, strings.ToLower(q.name))
+	if q.kind == "session/" && len(want) == 1 {
 		wantIndex = want[0].ModifyIndex
 	}
 	if d := cmp.Diff(want, got); d != "" || index != wantIndex {
-		t.Fatalf("%s%s: index %d, want %d\n%s", l.kind, l.name, index, wantIndex, d)
+		t.Fatalf("%s%s: index %d, want %d\n%s", q.kind, q.name, index, wantIndex, d)
 	}
-	changed := !cmp.Equal(l.answer, got)
-	if index < l.index || changed && index == l.index {
-		t.Fatalf("%s%s: index %d after %d, answer changed: %v", l.kind, l.name, index, l.index, changed)
+	changed := !cmp.Equal(q.result, got)
+	if index < q.index || changed && index == q.index {
+		t.Fatalf("%s%s: index %d after %d, answer changed: %v", q.kind, q.name, index, q.index, changed)
 	}
-	if l.w.Fired() != changed {
-		t.Fatalf("%s%s: fired %v, answer changed: %v", l.kind, l.name, l.w.Fired(), changed)
+	if q.w.Fired() != changed {
+		t.Fatalf("%s%s: fired %v, answer changed: %v", q.kind, q.name, q.w.Fired(), changed)
 	}
-	l.answer, l.index = got, index
+	q.result, q.index = got, index
 }
 
-func randomLocking(rng *rand.Rand, index uint64, s *State) Command {
+func randomLockCommand(rng *rand.Rand, index uint64, s *State) Command {
 	c := Command{Key: fmt.Sprint("k", rng.IntN(6)), Session: fmt.Sprint("s", rng.IntN(8)), Value: []byte(fmt.Sprint(rng.IntN(2)))}
 	switch n := rng.IntN(100); {
 	case n < 40:
@@ -198,14 +198,14 @@ func randomLocking(rng *rand.Rand, index uint64, s *State) Command {
 	case n < 60:
 		c.Op = OpDelete
 	case n < 80:
-		x := &Session{ID: c.Session, Node: []string{"n1", "N1", "n2"}[rng.IntN(3)], Behavior: BehaviorRelease}
+		sess := &Session{ID: c.Session, Node: []string{"n1", "N1", "n2"}[rng.IntN(3)], Behavior: BehaviorRelease}
 		if rng.IntN(2) == 0 {
-			x.Behavior, x.TTL = BehaviorDelete, 10*time.Second
+			sess.Behavior, sess.TTL = BehaviorDelete, 10*time.Second
 		}
 		if rng.IntN(2) == 0 {
-			x.LockDelay, x.NodeChecks = time.Second, []string{fmt.Sprint("c", rng.IntN(2))}
+			sess.LockDelay, sess.NodeChecks = time.Second, []string{fmt.Sprint("c", rng.IntN(2))}
 		}
-		c = Command{Op: OpSessionCreate, Create: x}
+		c = Command{Op: OpSessionCreate, Create: sess}
 	case n < 88:
 		c.Op = OpSessionDestroy
 	case n < 97:
@@ -219,17 +219,17 @@ func randomLocking(rng *rand.Rand, index uint64, s *State) Command {
 	return c
 }
 
-func TestSessionsAgreeWithNaiveOnes(t *testing.T) {
+func TestSessionsMatchReferenceImplementation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(4, 4))
 	s := New()
 	n := &naiveLocks{
 		keys: map[string]Entry{}, sessions: map[string]Session{}, delays: map[string]Delay{},
 		ended: map[string]uint64{}, floors: map[string]uint64{},
 	}
-	lookups := []*lookup{{kind: "session/", name: "s1"}, {kind: "session/", name: "s2"}, {kind: "node/", name: "N1"}, {kind: "node/", name: "n2"}, {kind: "node/"}}
-	for _, l := range lookups {
-		l.w = radix.NewWaiter(nil)
-		l.ask(s, l.w)
+	queries := []*sessionQuery{{kind: "session/", name: "s1"}, {kind: "session/", name: "s2"}, {kind: "node/", name: "N1"}, {kind: "node/", name: "n2"}, {kind: "node/"}}
+	for _, q := range queries {
+		q.w = radix.NewWaiter(nil)
+		q.run(s, q.w)
 	}
 	for index := uint64(1); index <= testdepth.Pick[uint64](400, 2000, 10_000); index++ {
 		txn := s.Txn()
@@ -238,28 +238,28 @@ func TestSessionsAgreeWithNaiveOnes(t *testing.T) {
 			txn.Invalidate(index, node, check)
 			n.invalidate(index, node, check)
 		} else {
-			c := randomLocking(rng, index, s)
+			c := randomLockCommand(rng, index, s)
 			ok, err := txn.Apply(index, c)
-			if want, refused := n.apply(index, c); ok != want || (err != nil) != refused {
-				t.Fatalf("%d: %+v: %v, %v; want %v, refused %v", index, c, ok, err, want, refused)
+			if want, rejected := n.apply(index, c); ok != want || (err != nil) != rejected {
+				t.Fatalf("%d: %+v: %v, %v; want %v, refused %v", index, c, ok, err, want, rejected)
 			}
 		}
 		s = txn.Commit()
 		txn.Notify()
 		compareLocks(t, index, s, n)
-		for _, l := range lookups {
-			if l.check(t, s, n); l.w.Fired() {
-				l.w.Stop()
-				l.w = radix.NewWaiter(nil)
-				l.ask(s, l.w)
+		for _, q := range queries {
+			if q.check(t, s, n); q.w.Fired() {
+				q.w.Stop()
+				q.w = radix.NewWaiter(nil)
+				q.run(s, q.w)
 			}
 		}
 		s.check(t)
 		if index%100 == 0 {
 			s = reload(t, s)
-			for _, l := range lookups { // a loaded State has no waiters
-				l.w = radix.NewWaiter(nil)
-				l.ask(s, l.w)
+			for _, q := range queries { // a loaded State has no waiters
+				q.w = radix.NewWaiter(nil)
+				q.run(s, q.w)
 			}
 		}
 	}

@@ -23,29 +23,29 @@ type naive struct {
 }
 
 func (n *naive) apply(index uint64, c Command) bool {
-	old, there := n.entries[c.Key]
+	old, exists := n.entries[c.Key]
 	switch c.Op {
 	case OpCAS:
-		if there && old.ModifyIndex != c.CAS || !there && c.CAS != 0 {
+		if exists && old.ModifyIndex != c.CAS || !exists && c.CAS != 0 {
 			return false
 		}
 		fallthrough
 	case OpSet:
-		if there && bytes.Equal(old.Value, c.Value) && old.Flags == c.Flags {
+		if exists && bytes.Equal(old.Value, c.Value) && old.Flags == c.Flags {
 			return true
 		}
 		e := Entry{Key: c.Key, Value: c.Value, Flags: c.Flags, CreateIndex: index, ModifyIndex: index}
-		if there {
+		if exists {
 			e.CreateIndex = old.CreateIndex
 		}
 		n.entries[c.Key] = e
 	case OpDeleteCAS:
-		if there && old.ModifyIndex != c.CAS {
+		if exists && old.ModifyIndex != c.CAS {
 			return false
 		}
 		fallthrough
 	case OpDelete:
-		if there {
+		if exists {
 			delete(n.entries, c.Key)
 			n.tombs[c.Key] = index
 		}
@@ -58,9 +58,9 @@ func (n *naive) apply(index uint64, c Command) bool {
 		}
 	case OpReap:
 		for key, tomb := range n.tombs {
-			if _, there := n.entries[key]; tomb <= c.CAS {
+			if _, exists := n.entries[key]; tomb <= c.CAS {
 				delete(n.tombs, key)
-				if !there {
+				if !exists {
 					n.floor = max(n.floor, tomb)
 				}
 			}
@@ -123,66 +123,66 @@ func randomCommand(rng *rand.Rand, index uint64, s *State) Command {
 	return c
 }
 
-// question is a read, with its last answer and a waiter for the next.
-type question struct {
+// keyQuery is a read, with its last answer and a waiter for the next.
+type keyQuery struct {
 	key    string
 	prefix bool
-	answer []Entry
+	result []Entry
 	index  uint64
 	w      *radix.Waiter
 }
 
-func (q *question) ask(s *State, w *radix.Waiter) (answer []Entry, index uint64) {
+func (q *keyQuery) run(s *State, w *radix.Waiter) (result []Entry, index uint64) {
 	if q.prefix {
 		entries, index := s.List(q.key, w)
 		for _, e := range entries {
-			answer = append(answer, *e)
+			result = append(result, *e)
 		}
-		return answer, index
+		return result, index
 	}
 	e, index := s.Get(q.key, w)
 	if e != nil {
-		answer = append(answer, *e)
+		result = append(result, *e)
 	}
-	return answer, index
+	return result, index
 }
 
 // check asks again. The answer must be that of the naive store, its index must
 // not have moved backwards, and the waiter must have fired if and only if the
 // answer has changed.
-func (q *question) check(t *testing.T, s *State, n *naive, reaped bool) {
+func (q *keyQuery) check(t *testing.T, s *State, n *naive, reaped bool) {
 	t.Helper()
-	answer, index := q.ask(s, nil)
+	result, index := q.run(s, nil)
 	want, wantIndex := n.list(func(k string) bool { return k == q.key || q.prefix && strings.HasPrefix(k, q.key) })
 	if !q.prefix && len(want) == 1 {
 		wantIndex = want[0].ModifyIndex
 	}
-	if !slices.EqualFunc(want, answer, equal) || index != wantIndex {
-		t.Fatalf("question %q: index %d, want %d; -want +got:\n%s", q.key, index, wantIndex, cmp.Diff(want, answer))
+	if !slices.EqualFunc(want, result, equalEntries) || index != wantIndex {
+		t.Fatalf("question %q: index %d, want %d; -want +got:\n%s", q.key, index, wantIndex, cmp.Diff(want, result))
 	}
-	changed := !slices.EqualFunc(q.answer, answer, equal)
+	changed := !slices.EqualFunc(q.result, result, equalEntries)
 	if index < q.index || changed && index == q.index || !changed && !reaped && index != q.index {
 		t.Fatalf("question %q: index %d after %d, answer changed: %v", q.key, index, q.index, changed)
 	}
 	if q.w.Fired() != changed {
 		t.Fatalf("question %q: fired %v, answer changed: %v", q.key, q.w.Fired(), changed)
 	}
-	q.answer, q.index = answer, index
+	q.result, q.index = result, index
 }
 
-func equal(a, b Entry) bool {
+func equalEntries(a, b Entry) bool {
 	return a.Key == b.Key && bytes.Equal(a.Value, b.Value) && a.Flags == b.Flags &&
 		a.CreateIndex == b.CreateIndex && a.ModifyIndex == b.ModifyIndex
 }
 
-func TestStateAgreesWithANaiveStore(t *testing.T) {
+func TestStateMatchesReferenceImplementation(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	s, n := New(), &naive{entries: map[string]Entry{}, tombs: map[string]uint64{}}
-	var questions []*question
+	var queries []*keyQuery
 	for range 30 {
-		q := &question{key: randomKey(rng), prefix: rng.IntN(2) == 0, w: radix.NewWaiter(nil)}
-		q.ask(s, q.w)
-		questions = append(questions, q)
+		q := &keyQuery{key: randomKey(rng), prefix: rng.IntN(2) == 0, w: radix.NewWaiter(nil)}
+		q.run(s, q.w)
+		queries = append(queries, q)
 	}
 	for index := uint64(1); index <= testdepth.Pick[uint64](500, 3000, 10_000); index++ {
 		c := randomCommand(rng, index, s)
@@ -193,38 +193,38 @@ func TestStateAgreesWithANaiveStore(t *testing.T) {
 		}
 		s = txn.Commit()
 		txn.Notify()
-		for _, q := range questions {
+		for _, q := range queries {
 			q.check(t, s, n, c.Op == OpReap)
 			if q.w.Fired() || rng.IntN(100) == 0 {
 				q.w.Stop()
 				q.w = radix.NewWaiter(nil)
-				q.ask(s, q.w)
+				q.run(s, q.w)
 			}
 		}
 		s.check(t)
 	}
 }
 
-func TestReplicasThatApplyTheSameLogHaveTheSameHash(t *testing.T) {
+func TestReplicasWithSameLogHaveSameHash(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
-	one, batched := New(), New()
+	unbatched, batched := New(), New()
 	txn := batched.Txn()
 	for index := uint64(1); index <= 3000; index++ {
-		c := randomCommand(rng, index, one)
-		single := one.Txn()
+		c := randomCommand(rng, index, unbatched)
+		single := unbatched.Txn()
 		single.Apply(index, c)
-		one = single.Commit()
+		unbatched = single.Commit()
 		txn.Apply(index, c)
 		if index%50 == 0 { // batches of entries, and a restart from a snapshot
 			batched = reload(t, txn.Commit())
-			if one.Hash() != batched.Hash() {
+			if unbatched.Hash() != batched.Hash() {
 				t.Fatalf("hashes differ at index %d", index)
 			}
 			txn = batched.Txn()
 		}
 	}
 	txn.Apply(3001, Command{Op: OpSet, Key: "one more"})
-	if batched = txn.Commit(); one.Hash() == batched.Hash() {
+	if batched = txn.Commit(); unbatched.Hash() == batched.Hash() {
 		t.Error("different states have the same hash")
 	}
 }

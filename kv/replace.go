@@ -5,51 +5,51 @@ package kv
 // indexes. What is only in the old state leaves a tombstone, without a
 // lock-delay. Every timer starts again.
 func (t *Txn) Replace(index uint64, saved *State) {
-	var gone []string
+	var removed []string
 	for key := range t.entries.All("") {
 		if e, _ := saved.Get(key, nil); e == nil {
-			gone = append(gone, key)
+			removed = append(removed, key)
 		}
 	}
-	for _, key := range gone {
+	for _, key := range removed {
 		t.remove(index, key)
 	}
 	t.replaceSessions(index, saved)
 	for key, e := range saved.entries.All("", nil) {
-		again := *e
-		again.CreateIndex = index
+		restored := *e
+		restored.CreateIndex = index
 		if old, ok := t.entries.Get(key); ok {
-			again.CreateIndex = old.CreateIndex
+			restored.CreateIndex = old.CreateIndex
 		}
-		t.put(index, &again)
+		t.put(index, &restored)
 	}
 }
 
 // replaceSessions makes the sessions and the delays those of saved.
 func (t *Txn) replaceSessions(index uint64, saved *State) {
-	x := t.sessions()
-	x.begun = nil
-	var gone []*Session
-	for id, s := range x.byID.All("") {
-		if again, _ := saved.Session(id, nil); again == nil || !sameSession(s, again) {
-			gone = append(gone, s)
+	txn := t.sessions()
+	txn.startedTimers = nil
+	var removed []*Session
+	for id, s := range txn.byID.All("") {
+		if restored, _ := saved.Session(id, nil); restored == nil || !sameSession(s, restored) {
+			removed = append(removed, s)
 		} else if s.TTL > 0 {
-			x.begun = append(x.begun, s.timer())
+			txn.startedTimers = append(txn.startedTimers, s.timer())
 		}
 	}
-	for _, s := range gone {
-		x.forget(index, s)
+	for _, s := range removed {
+		txn.remove(index, s)
 	}
 	for id, s := range saved.sessions.byID.All("", nil) {
-		if _, ok := x.byID.Get(id); !ok {
-			again := *s
-			again.CreateIndex, again.ModifyIndex = index, index
-			x.begin(&again)
+		if _, ok := txn.byID.Get(id); !ok {
+			restored := *s
+			restored.CreateIndex, restored.ModifyIndex = index, index
+			txn.add(&restored)
 		}
 	}
-	x.delays.DeletePrefix("")
+	txn.delays.DeletePrefix("")
 	for _, d := range saved.sessions.delays.All("", nil) {
 		d.Index = index
-		x.holdBack(d)
+		txn.startLockDelay(d)
 	}
 }

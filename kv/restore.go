@@ -28,23 +28,23 @@ import (
 // Merge calls note for each key that does not end up as it was saved. The new State
 // does not know which keys were deleted, so Changes starts again with all existing
 // keys. Merge wakes nobody: publish the new State, and then call AbandonKeys on s.
-func (s *State) Merge(index uint64, saved *State, note func(key, what string)) *State {
-	t := s.beginRestore(index, saved, note)
-	keep := func(e *Entry, what string) {
+func (s *State) Merge(index uint64, saved *State, report func(key, reason string)) *State {
+	t := s.beginRestore(index, saved, report)
+	keep := func(e *Entry, reason string) {
 		old := t.Get(e.Key)
 		if old == e {
 			return
 		}
 		t.entries.Insert(e.Key, e)
 		if old == nil || old.Flags != e.Flags || !bytes.Equal(old.Value, e.Value) || saved.holder(e.Key) != e.Session {
-			note(e.Key, what)
+			report(e.Key, reason)
 		}
 	}
 	for row := range s.sessions.held.All("", nil) {
 		id, key, _ := strings.Cut(row, radix.Separator)
 		locked, _ := s.Get(key, nil)
 		keep(locked, "key kept: a live session holds its lock")
-		if prefix, contends := strings.CutSuffix(key, id); contends {
+		if prefix, isContender := strings.CutSuffix(key, id); isContender {
 			if holders, _ := s.Get(prefix+semaphoreKey, nil); holders != nil {
 				keep(holders, "key kept: it lists the holders of a semaphore that is in use")
 			}
@@ -59,23 +59,23 @@ const semaphoreKey = ".lock"
 
 // beginRestore returns a transaction on the sessions of s and the keys of saved, in
 // which no key is locked.
-func (s *State) beginRestore(index uint64, saved *State, note func(key, what string)) *Txn {
+func (s *State) beginRestore(index uint64, saved *State, report func(key, reason string)) *Txn {
 	next := &State{entries: saved.entries, deleted: tombstones{tombs: radix.New[uint64](), floor: index}, sessions: s.sessions}
 	t := next.Txn()
-	t.date(index)
+	t.setDate(index)
 	for row := range saved.sessions.held.All("", nil) {
 		id, key, _ := strings.Cut(row, radix.Separator)
 		if s.holder(key) == "" {
-			if x, _ := saved.Session(id, nil); x.Behavior == BehaviorDelete {
+			if sess, _ := saved.Session(id, nil); sess.Behavior == BehaviorDelete {
 				t.entries.Delete(key)
-				note(key, "key left out: it is deleted with a session that no longer holds it")
+				report(key, "key left out: it is deleted with a session that no longer holds it")
 				continue
 			}
-			note(key, "key restored unlocked: its session no longer holds it")
+			report(key, "key restored unlocked: its session no longer holds it")
 		}
-		free := *t.Get(key)
-		free.Session = ""
-		t.entries.Insert(key, &free)
+		unlocked := *t.Get(key)
+		unlocked.Session = ""
+		t.entries.Insert(key, &unlocked)
 	}
 	return t
 }
@@ -93,15 +93,15 @@ func (s *State) Restore(index uint64, saved *State) (*State, []Timer) {
 	for row := range s.sessions.held.All("", nil) {
 		id, key, _ := strings.Cut(row, radix.Separator)
 		if e := t.Get(key); e != nil {
-			now, _ := s.Get(key, nil)
+			current, _ := s.Get(key, nil)
 			held := *e
-			held.Session, held.LockIndex = id, max(e.LockIndex, now.LockIndex)
+			held.Session, held.LockIndex = id, max(e.LockIndex, current.LockIndex)
 			t.entries.Insert(key, &held)
 			continue
 		}
 		t.moveLock(key, id, "")
-		if x, _ := s.Session(id, nil); x.LockDelay > 0 {
-			t.sessions().holdBack(Delay{Key: key, For: x.LockDelay, Index: index})
+		if sess, _ := s.Session(id, nil); sess.LockDelay > 0 {
+			t.sessions().startLockDelay(Delay{Key: key, For: sess.LockDelay, Index: index})
 		}
 	}
 	return t.Commit(), t.Begun()
@@ -116,4 +116,4 @@ func (s *State) holder(key string) string {
 }
 
 // AbandonKeys wakes all waiters for keys of s. Any goroutine may call it.
-func (s *State) AbandonKeys() { s.entries.Abandon() }
+func (s *State) AbandonKeys() { s.entries.WakeAll() }

@@ -12,51 +12,51 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// randomLocks returns a state with keys, sessions and locks, up to an index.
-func randomLocks(t *testing.T, rng *rand.Rand) (s *State, index uint64) {
+// randomLockedState returns a state with keys, sessions and locks, up to an index.
+func randomLockedState(t *testing.T, rng *rand.Rand) (s *State, index uint64) {
 	s = New()
 	for index = 1; index < 80; index++ {
 		txn := s.Txn()
-		if _, err := txn.Apply(index, randomLocking(rng, index, s)); err == nil {
+		if _, err := txn.Apply(index, randomLockCommand(rng, index, s)); err == nil {
 			s = txn.Commit()
 		}
 	}
 	return s, index
 }
 
-// restored returns the keys that Restore must make of two states.
-func restored(index uint64, now, then *State) (want []Entry) {
-	old, _ := then.List("", nil)
-	for _, e := range old {
-		again := Entry{Key: e.Key, Value: e.Value, Flags: e.Flags, LockIndex: e.LockIndex, CreateIndex: index, ModifyIndex: index}
-		switch here, _ := now.Get(e.Key, nil); {
-		case here != nil && here.Session != "":
-			again.Session, again.LockIndex = here.Session, max(e.LockIndex, here.LockIndex)
+// wantRestored returns the keys that Restore must make of two states.
+func wantRestored(index uint64, current, backup *State) (want []Entry) {
+	savedEntries, _ := backup.List("", nil)
+	for _, e := range savedEntries {
+		restored := Entry{Key: e.Key, Value: e.Value, Flags: e.Flags, LockIndex: e.LockIndex, CreateIndex: index, ModifyIndex: index}
+		switch live, _ := current.Get(e.Key, nil); {
+		case live != nil && live.Session != "":
+			restored.Session, restored.LockIndex = live.Session, max(e.LockIndex, live.LockIndex)
 		case e.Session != "":
-			if x, _ := then.Session(e.Session, nil); x.Behavior == BehaviorDelete {
+			if sess, _ := backup.Session(e.Session, nil); sess.Behavior == BehaviorDelete {
 				continue
 			}
 		}
-		want = append(want, again)
+		want = append(want, restored)
 	}
 	return want
 }
 
-func TestRestoreReplacesTheKeysAndKeepsTheLocks(t *testing.T) {
+func TestRestoreReplacesKeysAndKeepsLocks(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range testdepth.Pick(25, 150, 500) {
-		now, _ := randomLocks(t, rng)
-		then, _ := randomLocks(t, rng)
+		current, _ := randomLockedState(t, rng)
+		backup, _ := randomLockedState(t, rng)
 		var saved bytes.Buffer
-		if err := then.Save(&saved); err != nil {
+		if err := backup.Save(&saved); err != nil {
 			t.Fatal(err)
 		}
-		const at = 1000
-		keys, err := LoadKeys(&saved, at)
+		const restoreIndex = 1000
+		keys, err := LoadKeys(&saved, restoreIndex)
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, timers := now.Restore(at, keys)
+		s, timers := current.Restore(restoreIndex, keys)
 		s.check(t)
 		reload(t, s).check(t)
 
@@ -65,20 +65,20 @@ func TestRestoreReplacesTheKeysAndKeepsTheLocks(t *testing.T) {
 		for _, e := range all {
 			got = append(got, *e)
 		}
-		if d := cmp.Diff(restored(at, now, then), got); d != "" {
+		if d := cmp.Diff(wantRestored(restoreIndex, current, backup), got); d != "" {
 			t.Fatalf("keys: %s", d)
 		}
-		before, _ := now.Sessions(nil)
+		before, _ := current.Sessions(nil)
 		after, _ := s.Sessions(nil)
 		if d := cmp.Diff(before, after); d != "" {
 			t.Fatalf("sessions: %s", d)
 		}
 		lost := 0
-		for _, x := range before {
-			for _, key := range now.Held(x.ID) {
-				if e, _ := s.Get(key, nil); e == nil && x.LockDelay > 0 {
+		for _, sess := range before {
+			for _, key := range current.Held(sess.ID) {
+				if e, _ := s.Get(key, nil); e == nil && sess.LockDelay > 0 {
 					lost++
-					if d, ok := s.Delay(key); !ok || d.For != x.LockDelay {
+					if d, ok := s.Delay(key); !ok || d.For != sess.LockDelay {
 						t.Fatalf("key %s is gone and not held back", key)
 					}
 				}
@@ -87,50 +87,50 @@ func TestRestoreReplacesTheKeysAndKeepsTheLocks(t *testing.T) {
 		if len(timers) != lost {
 			t.Fatalf("%d locks are lost, %d timers began", lost, len(timers))
 		}
-		if _, index := s.Get("never was", nil); index != at {
+		if _, index := s.Get("never was", nil); index != restoreIndex {
 			t.Fatalf("a key that may have been deleted has index %d", index)
 		}
-		if c, _ := s.Changes("", at-1, nil); c.Complete {
+		if c, _ := s.Changes("", restoreIndex-1, nil); c.Complete {
 			t.Fatal("who follows is not told to begin anew")
 		}
 	}
 }
 
-func TestMergeKeepsLockedKeysWhole(t *testing.T) {
+func TestMergeLeavesLockedKeysUnchanged(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	for range testdepth.Pick(25, 150, 500) {
-		now, _ := randomLocks(t, rng)
-		then, _ := randomLocks(t, rng)
+		current, _ := randomLockedState(t, rng)
+		savedState, _ := randomLockedState(t, rng)
 		var saved bytes.Buffer
-		if err := then.Save(&saved); err != nil {
+		if err := savedState.Save(&saved); err != nil {
 			t.Fatal(err)
 		}
 		keys, err := LoadKeys(&saved, 1000)
 		if err != nil {
 			t.Fatal(err)
 		}
-		noted := map[string]bool{}
-		s := now.Merge(1000, keys, func(key, _ string) { noted[key] = true })
+		reported := map[string]bool{}
+		s := current.Merge(1000, keys, func(key, _ string) { reported[key] = true })
 		s.check(t)
 		reload(t, s).check(t)
-		before, _ := now.List("", nil)
-		backup, _ := then.List("", nil)
+		before, _ := current.List("", nil)
+		backup, _ := savedState.List("", nil)
 		for _, e := range slices.Concat(before, backup) {
-			here, _ := now.Get(e.Key, nil)
-			old, _ := then.Get(e.Key, nil)
+			live, _ := current.Get(e.Key, nil)
+			old, _ := savedState.Get(e.Key, nil)
 			got, _ := s.Get(e.Key, nil)
-			if now.holder(e.Key) != "" && !cmp.Equal(got, here) {
-				t.Fatalf("the locked key %+v became %+v", here, got)
+			if current.holder(e.Key) != "" && !cmp.Equal(got, live) {
+				t.Fatalf("the locked key %+v became %+v", live, got)
 			}
 			same := got == old || got != nil && old != nil && bytes.Equal(got.Value, old.Value) && got.Flags == old.Flags && got.Session == old.Session
-			if same == noted[e.Key] {
-				t.Fatalf("%+v was restored as %+v, noted: %v", old, got, noted[e.Key])
+			if same == reported[e.Key] {
+				t.Fatalf("%+v was restored as %+v, noted: %v", old, got, reported[e.Key])
 			}
 		}
 	}
 }
 
-func TestRestoreWakesOnlyTheWaitersForKeys(t *testing.T) {
+func TestRestoreWakesOnlyKeyWaiters(t *testing.T) {
 	s := New()
 	var woken []string
 	s.Get("a", radix.NewWaiter(func() { woken = append(woken, "key") }))

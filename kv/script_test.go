@@ -12,23 +12,23 @@ import (
 
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		p := &player{state: New()}
-		return p.run
+		r := &scriptRunner{state: New()}
+		return r.run
 	})
 }
 
-// player runs the commands of a script on a store. Every write is one log
+// scriptRunner runs the commands of a script on a store. Every write is one log
 // entry; indexes count up from 1.
-type player struct {
+type scriptRunner struct {
 	state   *State
 	index   uint64
-	waiters []named
-	kept    *State // by keep, for replace
+	waiters []namedWaiter
+	saved   *State // by keep, for replace
 }
 
-// named is a waiter of the script that has not fired yet.
-type named struct {
-	what string
+// namedWaiter is a waiter of the script that has not fired yet.
+type namedWaiter struct {
+	name string
 	w    *radix.Waiter
 }
 
@@ -37,43 +37,43 @@ var ops = map[string]Op{
 	"acquire": OpAcquire, "release": OpRelease, "destroy": OpSessionDestroy, "delay-over": OpDelayOver,
 }
 
-func (p *player) run(c script.Command) string {
+func (r *scriptRunner) run(c script.Command) string {
 	if op, ok := ops[c.Verb]; ok {
-		return p.write(Command{
+		return r.write(Command{
 			Op: op, Key: c.Arg(0), Value: []byte(c.Arg(1)),
-			Flags: uint64(c.Int("flags", 0)), CAS: uint64(c.Int("index", 0)), Session: text(c, "session", c.Arg(0)),
+			Flags: uint64(c.Int("flags", 0)), CAS: uint64(c.Int("index", 0)), Session: stringArg(c, "session", c.Arg(0)),
 		})
 	}
-	if out, ok := p.session(c); ok {
+	if out, ok := r.runSessionVerb(c); ok {
 		return out
 	}
 	switch c.Verb {
 	case "get":
-		e, index := p.state.Get(c.Arg(0), p.waiter(c))
+		e, index := r.state.Get(c.Arg(0), r.waiter(c))
 		if e == nil {
 			return fmt.Sprintf("absent\nindex %d", index)
 		}
 		return fmt.Sprintf("%s\nindex %d", render(e), index)
 	case "list":
-		entries, index := p.state.List(c.Arg(0), p.waiter(c))
+		entries, index := r.state.List(c.Arg(0), r.waiter(c))
 		var b strings.Builder
 		for _, e := range entries {
 			b.WriteString(render(e) + "\n")
 		}
 		return fmt.Sprintf("%sindex %d", b.String(), index)
 	case "keys":
-		keys, index := p.state.Keys(c.Arg(0), c.Arg(1), p.waiter(c))
+		keys, index := r.state.Keys(c.Arg(0), c.Arg(1), r.waiter(c))
 		return fmt.Sprintf("%s\nindex %d", strings.Join(keys, " "), index)
 	case "restore":
-		return p.restore()
+		return r.restore()
 	}
 	return "unknown verb " + c.Verb
 }
 
 // write applies one command and reports the waiters that fired.
-func (p *player) write(c Command) string {
-	return p.change(func(txn *Txn) string {
-		ok, err := txn.Apply(p.index, c)
+func (r *scriptRunner) write(c Command) string {
+	return r.applyEntry(func(txn *Txn) string {
+		ok, err := txn.Apply(r.index, c)
 		if err != nil {
 			return err.Error()
 		}
@@ -81,54 +81,54 @@ func (p *player) write(c Command) string {
 	})
 }
 
-// change makes a change as the next log entry. It reports the result, the
+// applyEntry makes a change as the next log entry. It reports the result, the
 // timers that began and the waiters that fired.
-func (p *player) change(do func(*Txn) string) string {
-	p.index++
-	txn := p.state.Txn()
-	out := fmt.Sprintf("%d: %s", p.index, do(txn))
-	p.state = txn.Commit()
+func (r *scriptRunner) applyEntry(fn func(*Txn) string) string {
+	r.index++
+	txn := r.state.Txn()
+	out := fmt.Sprintf("%d: %s", r.index, fn(txn))
+	r.state = txn.Commit()
 	txn.Notify()
 	for _, timer := range txn.Begun() {
-		if p.state.Running(timer) {
+		if r.state.Running(timer) {
 			out += fmt.Sprintf("\nbegins %s", renderTimer(timer))
 		}
 	}
-	var asleep []named
-	for _, n := range p.waiters {
+	var pending []namedWaiter
+	for _, n := range r.waiters {
 		if n.w.Fired() {
-			out += fmt.Sprintf("\nwakes %s", n.what)
+			out += fmt.Sprintf("\nwakes %s", n.name)
 			n.w.Stop()
 		} else {
-			asleep = append(asleep, n)
+			pending = append(pending, n)
 		}
 	}
-	p.waiters = asleep
+	r.waiters = pending
 	return out
 }
 
 // restore replaces the state with one that is loaded from its own snapshot.
-func (p *player) restore() string {
+func (r *scriptRunner) restore() string {
 	var b bytes.Buffer
-	if err := p.state.Save(&b); err != nil {
+	if err := r.state.Save(&b); err != nil {
 		return err.Error()
 	}
 	loaded, err := Load(&b)
 	if err != nil {
 		return err.Error()
 	}
-	same := loaded.Hash() == p.state.Hash()
-	p.state = loaded
+	same := loaded.Hash() == r.state.Hash()
+	r.state = loaded
 	return fmt.Sprintf("same hash: %v", same)
 }
 
 // waiter returns a waiter if the command says wait.
-func (p *player) waiter(c script.Command) *radix.Waiter {
+func (r *scriptRunner) waiter(c script.Command) *radix.Waiter {
 	if last := len(c.Args) - 1; last < 0 || c.Args[last] != "wait" {
 		return nil
 	}
 	w := radix.NewWaiter(nil)
-	p.waiters = append(p.waiters, named{c.Verb + " " + c.Arg(0), w})
+	r.waiters = append(r.waiters, namedWaiter{c.Verb + " " + c.Arg(0), w})
 	return w
 }
 

@@ -97,7 +97,7 @@ func (s *Session) validate() error {
 	}
 	for _, name := range names {
 		if len(name) > maxSessionName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
-			return fail("%q is no name: at most %d bytes of UTF-8 without control characters", clip(name), maxSessionName)
+			return fail("%q is no name: at most %d bytes of UTF-8 without control characters", abbreviate(name), maxSessionName)
 		}
 	}
 	if slices.Contains(s.Checks(), "") {
@@ -109,7 +109,7 @@ func (s *Session) validate() error {
 // validateID returns an error unless id can be the ID of a session.
 func validateID(id string) error {
 	if id == "" || len(id) > MaxSessionID || strings.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		return fmt.Errorf("kv: session %q: %w: an ID is 1 to %d printable ASCII characters", clip(id), ErrInvalid, MaxSessionID)
+		return fmt.Errorf("kv: session %q: %w: an ID is 1 to %d printable ASCII characters", abbreviate(id), ErrInvalid, MaxSessionID)
 	}
 	return nil
 }
@@ -142,8 +142,8 @@ func sameSession(a, b *Session) bool {
 // Session returns the session with that ID, or nil, and the index of the
 // answer. w, which may be nil, fires when the session is created or ends.
 func (s *State) Session(id string, w *radix.Waiter) (*Session, uint64) {
-	if x, ok := s.sessions.byID.Get(id, w); ok {
-		return x, x.ModifyIndex
+	if sess, ok := s.sessions.byID.Get(id, w); ok {
+		return sess, sess.ModifyIndex
 	}
 	return nil, s.sessions.ended.index(id)
 }
@@ -151,22 +151,22 @@ func (s *State) Session(id string, w *radix.Waiter) (*Session, uint64) {
 // Sessions returns all sessions, sorted by ID, and the index of the answer. w,
 // which may be nil, fires when a session is created or ends.
 func (s *State) Sessions(w *radix.Waiter) ([]*Session, uint64) {
-	return gather(s.sessions.byID, "", s.sessions.endedOn.newest("", 0), w)
+	return collectSessions(s.sessions.byID, "", s.sessions.endedOn.newest("", 0), w)
 }
 
 // NodeSessions returns the sessions of a node, sorted by ID, and the index of
 // the answer. The case of the node's name does not matter. w, which may be nil,
 // fires when a session of that node is created or ends.
 func (s *State) NodeSessions(node string, w *radix.Waiter) ([]*Session, uint64) {
-	return gather(s.sessions.byNode, radix.Under(fold(node)), s.sessions.endedOn.index(fold(node)), w)
+	return collectSessions(s.sessions.byNode, radix.Under(foldName(node)), s.sessions.endedOn.index(foldName(node)), w)
 }
 
-// gather returns the sessions whose rows begin with prefix, and the index of the
+// collectSessions returns the sessions whose rows begin with prefix, and the index of the
 // answer. ended is the index at which the last such session ended.
-func gather(t radix.Tree[*Session], prefix string, ended uint64, w *radix.Waiter) (all []*Session, index uint64) {
-	index = ended
-	for _, x := range t.All(prefix, w) {
-		all, index = append(all, x), max(index, x.ModifyIndex)
+func collectSessions(t radix.Tree[*Session], prefix string, lastEnded uint64, w *radix.Waiter) (all []*Session, index uint64) {
+	index = lastEnded
+	for _, sess := range t.All(prefix, w) {
+		all, index = append(all, sess), max(index, sess.ModifyIndex)
 	}
 	return all, index
 }
@@ -208,8 +208,8 @@ func (t Timer) End() Command {
 // because the session was destroyed.
 func (s *State) Running(t Timer) bool {
 	if t.Session != "" {
-		x, ok := s.sessions.byID.Get(t.Session, nil)
-		return ok && x.CreateIndex == t.Index
+		sess, ok := s.sessions.byID.Get(t.Session, nil)
+		return ok && sess.CreateIndex == t.Index
 	}
 	d, ok := s.sessions.delays.Get(t.Key, nil)
 	return ok && d.Index == t.Index
@@ -218,9 +218,9 @@ func (s *State) Running(t Timer) bool {
 // Timers returns all running timers, those of sessions first. A new leader
 // starts with them.
 func (s *State) Timers() (all []Timer) {
-	for _, x := range s.sessions.byID.All("", nil) {
-		if x.TTL > 0 {
-			all = append(all, x.timer())
+	for _, sess := range s.sessions.byID.All("", nil) {
+		if sess.TTL > 0 {
+			all = append(all, sess.timer())
 		}
 	}
 	for _, d := range s.sessions.delays.All("", nil) {

@@ -34,7 +34,7 @@ func (s *State) Save(w io.Writer) error {
 // write writes the whole state. It ignores errors, so w must remember them.
 func (s *State) write(w io.Writer) {
 	var frame, payload []byte
-	put := func() {
+	writeFrame := func() {
 		frame = wire.AppendFrame(frame[:0], payload)
 		w.Write(frame)
 	}
@@ -42,39 +42,39 @@ func (s *State) write(w io.Writer) {
 	for _, n := range s.counts() {
 		payload = wire.AppendUvarint(payload, n)
 	}
-	put()
+	writeFrame()
 	for _, e := range s.entries.All("", nil) {
 		payload = AppendEntry(payload[:0], e)
-		put()
+		writeFrame()
 	}
-	tombs := func(g tombstones) {
-		for key, tomb := range g.since(0, "") {
+	writeTombstones := func(set tombstones) {
+		for key, tomb := range set.since(0, "") {
 			payload = wire.AppendString(payload[:0], key)
 			payload = wire.AppendUvarint(payload, tomb)
-			put()
+			writeFrame()
 		}
 	}
-	tombs(s.deleted)
-	for _, x := range s.sessions.byID.All("", nil) {
-		payload = AppendSession(payload[:0], x)
-		put()
+	writeTombstones(s.deleted)
+	for _, sess := range s.sessions.byID.All("", nil) {
+		payload = AppendSession(payload[:0], sess)
+		writeFrame()
 	}
 	for _, d := range s.sessions.delays.All("", nil) {
 		payload = appendDelay(payload[:0], d)
-		put()
+		writeFrame()
 	}
-	tombs(s.sessions.ended)
-	tombs(s.sessions.endedOn)
+	writeTombstones(s.sessions.ended)
+	writeTombstones(s.sessions.endedOn)
 }
 
 // counts returns the numbers in a snapshot's header: the floors, and how many
 // frames of each kind follow.
 func (s *State) counts() [9]uint64 {
-	x := s.sessions
+	sess := s.sessions
 	return [9]uint64{
 		s.deleted.floor, uint64(s.entries.Len()), uint64(s.deleted.count()),
-		uint64(x.byID.Len()), uint64(x.delays.Len()),
-		x.ended.floor, uint64(x.ended.count()), x.endedOn.floor, uint64(x.endedOn.count()),
+		uint64(sess.byID.Len()), uint64(sess.delays.Len()),
+		sess.ended.floor, uint64(sess.ended.count()), sess.endedOn.floor, uint64(sess.endedOn.count()),
 	}
 }
 
@@ -85,24 +85,26 @@ func Load(r io.Reader) (*State, error) { return LoadKeys(r, 0) }
 // LoadKeys is Load for State.Merge. Unless index is 0, every key gets this
 // index.
 func LoadKeys(r io.Reader, index uint64) (*State, error) {
-	l := &loader{src: r, txn: New().Txn(), keysAt: index}
-	n := l.header()
-	t, x := l.txn, l.txn.sessions()
-	t.deleted.floor, x.ended.floor, x.endedOn.floor = n[0], n[5], n[7]
-	l.each(n[1], l.entry)
-	l.each(n[2], func(r *wire.Reader) { l.tombstone(r, &t.deleted, MaxKey, holds(&t.entries)) })
-	l.run.end(&t.deleted)
-	l.each(n[3], l.session)
-	l.each(n[4], l.delay)
-	l.each(n[6], func(r *wire.Reader) { l.tombstone(r, &x.ended, MaxSessionID, holds(&x.byID)) })
-	l.each(n[8], func(r *wire.Reader) { l.tombstone(r, &x.endedOn, maxSessionName, func(string) bool { return false }) })
-	l.holders()
+	l := &loader{src: r, txn: New().Txn(), keyIndex: index}
+	counts := l.readHeader()
+	t, sessTxn := l.txn, l.txn.sessions()
+	t.deleted.floor, sessTxn.ended.floor, sessTxn.endedOn.floor = counts[0], counts[5], counts[7]
+	l.readFrames(counts[1], l.loadEntry)
+	l.readFrames(counts[2], func(r *wire.Reader) { l.loadTombstone(r, &t.deleted, MaxKey, containsFunc(&t.entries)) })
+	l.run.flush(&t.deleted)
+	l.readFrames(counts[3], l.loadSession)
+	l.readFrames(counts[4], l.loadDelay)
+	l.readFrames(counts[6], func(r *wire.Reader) { l.loadTombstone(r, &sessTxn.ended, MaxSessionID, containsFunc(&sessTxn.byID)) })
+	l.readFrames(counts[8], func(r *wire.Reader) {
+		l.loadTombstone(r, &sessTxn.endedOn, maxSessionName, func(string) bool { return false })
+	})
+	l.checkHolders()
 	if l.err != nil {
 		return nil, fmt.Errorf("kv: load snapshot: %w", l.err)
 	}
 	s := l.txn.Commit()
-	s.deleted.tombs.Redate(asDate)
-	s.sessions.endedOn.tombs.Redate(asDate)
+	s.deleted.tombs.RebuildTimestamps(tombstoneDate)
+	s.sessions.endedOn.tombs.RebuildTimestamps(tombstoneDate)
 	return s, nil
 }
 
@@ -110,16 +112,16 @@ func LoadKeys(r io.Reader, index uint64) (*State, error) {
 type loader struct {
 	src  io.Reader
 	buf  []byte
-	last string // the previous key of the same kind
-	run  run    // of tombstones
+	last string       // the previous key of the same kind
+	run  tombstoneRun // of tombstones
 	err  error
 	txn  *Txn
 
-	keysAt uint64 // the index that every key gets; 0 if each keeps its own
+	keyIndex uint64 // the index that every key gets; 0 if each keeps its own
 }
 
-// next reads one frame.
-func (l *loader) next() *wire.Reader {
+// nextFrame reads one frame.
+func (l *loader) nextFrame() *wire.Reader {
 	if l.err == nil {
 		l.buf, l.err = wire.ReadFrame(l.src, l.buf, maxFrame)
 		if l.err == io.EOF {
@@ -132,19 +134,19 @@ func (l *loader) next() *wire.Reader {
 	return wire.NewReader(l.buf)
 }
 
-// done ends a frame, and reports whether all was right so far.
-func (l *loader) done(r *wire.Reader) bool {
+// closeFrame ends a frame, and reports whether all was right so far.
+func (l *loader) closeFrame(r *wire.Reader) bool {
 	if err := r.Close(); l.err == nil {
 		l.err = err
 	}
 	return l.err == nil
 }
 
-// each reads n frames of one kind.
-func (l *loader) each(n uint64, read func(*wire.Reader)) {
+// readFrames reads n frames of one kind.
+func (l *loader) readFrames(n uint64, read func(*wire.Reader)) {
 	l.last = ""
 	for range n {
-		r := l.next()
+		r := l.nextFrame()
 		if l.err == nil {
 			read(r)
 		}
@@ -154,8 +156,8 @@ func (l *loader) each(n uint64, read func(*wire.Reader)) {
 	}
 }
 
-func (l *loader) header() (n [9]uint64) {
-	r := l.next()
+func (l *loader) readHeader() (counts [9]uint64) {
+	r := l.nextFrame()
 	if magic := r.Take(len(snapshotMagic)); string(magic) != snapshotMagic {
 		r.Fail(fmt.Errorf("%w: not a kv snapshot", wire.ErrValue))
 	}
@@ -165,85 +167,85 @@ func (l *loader) header() (n [9]uint64) {
 	case v < snapshotVersion:
 		r.Fail(fmt.Errorf("%w: snapshot version %d is no longer supported", wire.ErrValue, v))
 	}
-	for i := range n {
-		n[i] = r.Uvarint()
+	for i := range counts {
+		counts[i] = r.Uvarint()
 	}
-	if !l.done(r) {
+	if !l.closeFrame(r) {
 		return [9]uint64{}
 	}
-	return n
+	return counts
 }
 
-func (l *loader) entry(r *wire.Reader) {
+func (l *loader) loadEntry(r *wire.Reader) {
 	e := DecodeEntry(r)
-	if l.keysAt > 0 {
-		e.CreateIndex, e.ModifyIndex = l.keysAt, l.keysAt
+	if l.keyIndex > 0 {
+		e.CreateIndex, e.ModifyIndex = l.keyIndex, l.keyIndex
 	}
-	if l.done(r) && l.ascending(e.Key) {
-		l.txn.date(e.ModifyIndex)
+	if l.closeFrame(r) && l.checkOrder(e.Key) {
+		l.txn.setDate(e.ModifyIndex)
 		l.txn.entries.Insert(e.Key, e)
 		l.txn.moveLock(e.Key, "", e.Session)
 	}
 }
 
-// holds reports whether a tree has a key.
-func holds[V any](t *radix.Txn[V]) func(string) bool {
+// containsFunc reports whether a tree has a key.
+func containsFunc[V any](t *radix.Txn[V]) func(string) bool {
 	return func(key string) bool {
 		_, ok := t.Get(key)
 		return ok
 	}
 }
 
-// tombstone reads a tombstone of g. Its key must have at most limit bytes, and
+// loadTombstone reads a tombstone of g. Its key must have at most limit bytes, and
 // must not exist.
-func (l *loader) tombstone(r *wire.Reader, g *tombstonesTxn, limit int, there func(string) bool) {
+func (l *loader) loadTombstone(r *wire.Reader, set *tombstonesTxn, limit int, exists func(string) bool) {
 	key, index := r.String(limit), r.Uvarint()
-	if there(key) || index <= g.floor {
-		r.Fail(fmt.Errorf("%w: tombstone of %q at index %d", wire.ErrValue, clip(key), index))
+	if exists(key) || index <= set.floor {
+		r.Fail(fmt.Errorf("%w: tombstone of %q at index %d", wire.ErrValue, abbreviate(key), index))
 	}
-	if l.done(r) && l.ascending(key) {
-		if g == &l.txn.deleted { // one deletion may have left very many tombstones
-			l.run.add(g, key, index)
+	if l.closeFrame(r) && l.checkOrder(key) {
+		if set == &l.txn.deleted { // one deletion may have left very many tombstones
+			l.run.add(set, key, index)
 			return
 		}
-		g.tombs.Insert(key, index)
+		set.tombs.Insert(key, index)
 	}
 }
 
-func (l *loader) session(r *wire.Reader) {
-	x := readSession(r)
-	if err := x.validate(); err != nil {
+func (l *loader) loadSession(r *wire.Reader) {
+	sess := readSession(r)
+	if err := sess.validate(); err != nil {
 		r.Fail(fmt.Errorf("%w: %w", wire.ErrValue, err))
 	}
-	if l.done(r) && l.ascending(x.ID) {
-		l.txn.sessions().begin(x)
+	if l.closeFrame(r) && l.checkOrder(sess.ID) {
+		l.txn.sessions().add(sess)
 	}
 }
 
-func (l *loader) delay(r *wire.Reader) {
+func (l *loader) loadDelay(r *wire.Reader) {
 	d := readDelay(r)
 	if e, ok := l.txn.entries.Get(d.Key); ok && e.Session != "" || d.For <= 0 || d.For > MaxLockDelay {
-		r.Fail(fmt.Errorf("%w: a delay of %v on key %q", wire.ErrValue, d.For, clip(d.Key)))
+		r.Fail(fmt.Errorf("%w: a delay of %v on key %q", wire.ErrValue, d.For, abbreviate(d.Key)))
 	}
-	if l.done(r) && l.ascending(d.Key) {
+	if l.closeFrame(r) && l.checkOrder(d.Key) {
 		l.txn.sessions().delays.Insert(d.Key, d)
 	}
 }
 
-// holders fails if a session that holds a lock does not exist.
-func (l *loader) holders() {
+// checkHolders fails if a session that holds a lock does not exist.
+func (l *loader) checkHolders() {
 	for held := range l.txn.sessions().held.All("") {
 		id, key, _ := strings.Cut(held, radix.Separator)
 		if _, ok := l.txn.sessions().byID.Get(id); !ok && l.err == nil {
-			l.err = fmt.Errorf("%w: key %q is locked by the unknown session %q", wire.ErrValue, clip(key), clip(id))
+			l.err = fmt.Errorf("%w: key %q is locked by the unknown session %q", wire.ErrValue, abbreviate(key), abbreviate(id))
 		}
 	}
 }
 
-// ascending fails if key does not come after the previous key.
-func (l *loader) ascending(key string) bool {
+// checkOrder fails if key does not come after the previous key.
+func (l *loader) checkOrder(key string) bool {
 	if key <= l.last {
-		l.err = fmt.Errorf("%w: key %q after %q", wire.ErrValue, clip(key), clip(l.last))
+		l.err = fmt.Errorf("%w: key %q after %q", wire.ErrValue, abbreviate(key), abbreviate(l.last))
 		return false
 	}
 	l.last = key

@@ -12,57 +12,57 @@ import (
 // forgotten. Every tombstone is newer than the floor. A cut stands for very
 // many tombstones. No key is in two cuts, or in a cut and in tombs.
 type tombstones struct {
-	tombs radix.Tree[uint64]
-	cuts  []cut // replaced, never changed in place
-	floor uint64
+	tombs    radix.Tree[uint64]
+	prefixes []prefixTombstone // replaced, never changed in place
+	floor    uint64
 }
 
 func newTombstones() tombstones { return tombstones{tombs: radix.New[uint64]()} }
 
 // count returns the number of tombstones.
-func (g tombstones) count() int {
-	n := g.tombs.Len()
-	for _, c := range g.cuts {
-		n += c.keys.Len()
+func (ts tombstones) count() int {
+	n := ts.tombs.Len()
+	for _, p := range ts.prefixes {
+		n += p.keys.Len()
 	}
 	return n
 }
 
 // index returns the index at which key was deleted, or the floor if there is no
 // tombstone.
-func (g tombstones) index(key string) uint64 {
-	tomb, _ := g.tombs.Get(key, nil)
-	for _, c := range g.cuts {
-		if _, ok := c.keys.Get(key, nil); ok {
-			tomb = c.index
+func (ts tombstones) index(key string) uint64 {
+	tomb, _ := ts.tombs.Get(key, nil)
+	for _, p := range ts.prefixes {
+		if _, ok := p.keys.Get(key, nil); ok {
+			tomb = p.index
 		}
 	}
-	return max(g.floor, tomb)
+	return max(ts.floor, tomb)
 }
 
 // newest returns the highest of index, the floor, and all tombstones under
 // prefix. It visits only tombstones that may be newer than index.
-func (g tombstones) newest(prefix string, index uint64) uint64 {
-	index = max(index, g.floor)
-	for _, c := range g.cuts {
-		for _, tomb := range c.tombs(prefix) {
+func (ts tombstones) newest(prefix string, index uint64) uint64 {
+	index = max(index, ts.floor)
+	for _, p := range ts.prefixes {
+		for _, tomb := range p.expand(prefix) {
 			index = max(index, tomb)
 			break // all have the same
 		}
 	}
-	return g.tombs.Newest(prefix, index, asDate)
+	return ts.tombs.Newest(prefix, index, tombstoneDate)
 }
 
-// asDate is the date of a tombstone.
-func asDate(tomb uint64) uint64 { return tomb }
+// tombstoneDate is the date of a tombstone.
+func tombstoneDate(tomb uint64) uint64 { return tomb }
 
 // since returns the tombstones under prefix that are newer than index, in key
 // order. Some older ones may be among them.
-func (g tombstones) since(index uint64, prefix string) iter.Seq2[string, uint64] {
-	all := g.tombs.Since(index, prefix, nil)
-	for _, c := range g.cuts {
-		if c.index > index {
-			all = merge(c.tombs(prefix), all)
+func (ts tombstones) since(index uint64, prefix string) iter.Seq2[string, uint64] {
+	all := ts.tombs.Since(index, prefix, nil)
+	for _, p := range ts.prefixes {
+		if p.index > index {
+			all = merge(p.expand(prefix), all)
 		}
 	}
 	return all
@@ -70,24 +70,24 @@ func (g tombstones) since(index uint64, prefix string) iter.Seq2[string, uint64]
 
 // tombstonesTxn builds the next version of tombstones.
 type tombstonesTxn struct {
-	tombs radix.Txn[uint64]
-	cuts  []*cutTxn
-	floor uint64
+	tombs    radix.Txn[uint64]
+	prefixes []*prefixTombstoneTxn
+	floor    uint64
 }
 
-func (g tombstones) txn() tombstonesTxn {
-	return tombstonesTxn{tombs: g.tombs.Txn(), cuts: openCuts(g.cuts), floor: g.floor}
+func (ts tombstones) txn() tombstonesTxn {
+	return tombstonesTxn{tombs: ts.tombs.Txn(), prefixes: openPrefixTombstones(ts.prefixes), floor: ts.floor}
 }
 
 func (t *tombstonesTxn) commit() tombstones {
-	return tombstones{tombs: t.tombs.Commit(), cuts: commitCuts(t.cuts), floor: t.floor}
+	return tombstones{tombs: t.tombs.Commit(), prefixes: commitPrefixTombstones(t.prefixes), floor: t.floor}
 }
 
-// forget removes the tombstone of a key that exists again.
-func (t *tombstonesTxn) forget(key string) {
+// remove removes the tombstone of a key that exists again.
+func (t *tombstonesTxn) remove(key string) {
 	t.tombs.Delete(key)
-	for _, c := range t.cuts {
-		c.txn.Delete(key)
+	for _, p := range t.prefixes {
+		p.txn.Delete(key)
 	}
 }
 
@@ -102,10 +102,10 @@ func (t *tombstonesTxn) reap(upTo uint64) {
 		t.floor = max(t.floor, tomb)
 		return true
 	}).Txn()
-	t.cuts = slices.DeleteFunc(t.cuts, func(c *cutTxn) bool {
-		if c.index <= upTo && c.txn.Len() > 0 {
-			t.floor = max(t.floor, c.index)
+	t.prefixes = slices.DeleteFunc(t.prefixes, func(p *prefixTombstoneTxn) bool {
+		if p.index <= upTo && p.txn.Len() > 0 {
+			t.floor = max(t.floor, p.index)
 		}
-		return c.index <= upTo
+		return p.index <= upTo
 	})
 }

@@ -51,12 +51,12 @@ func (t *Txn) Notify() {
 // many keys that were deleted together. Call it until it returns true. Other
 // transactions may happen between two calls. Waiters for the deleted keys may
 // sleep until the last call.
-func (t *Txn) NotifySome(most int) (done bool) {
+func (t *Txn) NotifySome(limit int) (done bool) {
 	if t.sessionChanges != nil {
 		t.sessionChanges.byID.Notify()
 		t.sessionChanges.byNode.Notify()
 	}
-	return t.entries.NotifySome(most)
+	return t.entries.NotifySome(limit)
 }
 
 // Apply executes one command as the log entry with that index, which must not
@@ -79,7 +79,7 @@ func (t *Txn) Apply(index uint64, c Command) (ok bool, err error) {
 	case OpDeleteTree:
 		t.removeTree(index, c.Key)
 	case OpReap:
-		t.date(index)
+		t.setDate(index)
 		t.deleted.reap(c.CAS)
 		t.sessions().ended.reap(c.CAS)
 		t.sessions().endedOn.reap(c.CAS)
@@ -93,7 +93,7 @@ func (t *Txn) Apply(index uint64, c Command) (ok bool, err error) {
 	case OpSessionDestroy:
 		t.Destroy(index, c.Session)
 	case OpDelayOver:
-		return t.delayOver(c), nil
+		return t.endLockDelay(c), nil
 	}
 	return true, nil
 }
@@ -124,23 +124,23 @@ func (t *Txn) put(index uint64, e *Entry) {
 	holder := ""
 	if old, ok := t.entries.Get(e.Key); ok {
 		if sameContent(old, e) {
-			writesSame.Hit()
+			skipsUnchangedWrite.Hit()
 			return
 		}
 		holder = old.Session
 	}
 	e.ModifyIndex = index
 	e.Value = cloneValue(e.Value) // the command's value may be part of a large message
-	t.date(index)
+	t.setDate(index)
 	t.entries.Insert(e.Key, e)
-	t.deleted.forget(e.Key) // the entry's ModifyIndex is newer
+	t.deleted.remove(e.Key) // the entry's ModifyIndex is newer
 	t.moveLock(e.Key, holder, e.Session)
 }
 
-// date sets the date of the changed keys to index, so that Changes finds them.
-func (t *Txn) date(index uint64) {
-	t.entries.Date(index)
-	t.deleted.tombs.Date(index)
+// setDate sets the date of the changed keys to index, so that Changes finds them.
+func (t *Txn) setDate(index uint64) {
+	t.entries.SetTimestamp(index)
+	t.deleted.tombs.SetTimestamp(index)
 }
 
 // cloneValue copies v. An empty value becomes nil, so that JSON shows null, as
@@ -161,7 +161,7 @@ func (t *Txn) cas(index uint64, c Command) bool {
 		current = old.ModifyIndex
 	}
 	if current != c.CAS {
-		refusesCAS.Hit()
+		rejectsCAS.Hit()
 		return false
 	}
 	t.set(index, c)
@@ -171,7 +171,7 @@ func (t *Txn) cas(index uint64, c Command) bool {
 // remove deletes the key, if it exists, and leaves a tombstone.
 func (t *Txn) remove(index uint64, key string) {
 	if old, ok := t.entries.Delete(key); ok {
-		t.date(index)
+		t.setDate(index)
 		t.deleted.tombs.Insert(key, index)
 		t.moveLock(key, old.Session, "")
 	}
@@ -181,7 +181,7 @@ func (t *Txn) remove(index uint64, key string) {
 // key counts as deleted, as in Consul.
 func (t *Txn) removeCAS(index uint64, c Command) bool {
 	if old, ok := t.entries.Get(c.Key); ok && old.ModifyIndex != c.CAS {
-		refusesDeleteCAS.Hit()
+		rejectsDeleteCAS.Hit()
 		return false
 	}
 	t.remove(index, c.Key)
@@ -192,13 +192,13 @@ func (t *Txn) removeCAS(index uint64, c Command) bool {
 // tombstone, so that the index of a deeper prefix moves only if a key under it
 // was deleted. Very many keys leave a cut instead.
 func (t *Txn) removeTree(index uint64, prefix string) {
-	t.date(index)
-	gone := t.entries.DeletePrefix(prefix)
-	if t.deleted.addCut(index, gone) {
+	t.setDate(index)
+	removed := t.entries.DeletePrefix(prefix)
+	if t.deleted.addPrefixTombstone(index, removed) {
 		t.releaseUnder(prefix)
 		return
 	}
-	for key, old := range gone.All("", nil) {
+	for key, old := range removed.All("", nil) {
 		deletesTree.Hit()
 		t.deleted.tombs.Insert(key, index)
 		t.moveLock(key, old.Session, "")
@@ -208,7 +208,7 @@ func (t *Txn) removeTree(index uint64, prefix string) {
 // Abandon wakes all waiters of s. Call it when another State has replaced s as
 // a whole, for example from a snapshot.
 func (s *State) Abandon() {
-	s.entries.Abandon()
-	s.sessions.byID.Abandon()
-	s.sessions.byNode.Abandon()
+	s.entries.WakeAll()
+	s.sessions.byID.WakeAll()
+	s.sessions.byNode.WakeAll()
 }

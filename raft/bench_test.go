@@ -6,61 +6,61 @@ import (
 	"time"
 )
 
-// trio is a cluster of three servers whose disks and network take no time, so
+// benchCluster is a cluster of three servers whose disks and network take no time, so
 // that a benchmark measures only this package.
-type trio struct {
+type benchCluster struct {
 	members []*member
 	now     time.Duration
 	byID    map[NodeID]*member
 	queue   []Message
 }
 
-func newTrio(tb testing.TB) *trio {
-	t := &trio{byID: map[NodeID]*member{}}
+func newBenchCluster(tb testing.TB) *benchCluster {
+	c := &benchCluster{byID: map[NodeID]*member{}}
 	for _, id := range []NodeID{"n1", "n2", "n3"} {
 		m := newMember(id, Config{})
 		if err := m.start(0, 1); err != nil {
 			tb.Fatal(err)
 		}
-		t.members = append(t.members, m)
-		t.byID[id] = m
+		c.members = append(c.members, m)
+		c.byID[id] = m
 	}
-	if err := t.members[0].raft.Bootstrap(0, 1, configOf("n1", "n2", "n3")); err != nil {
+	if err := c.members[0].raft.Bootstrap(0, 1, configOf("n1", "n2", "n3")); err != nil {
 		tb.Fatal(err)
 	}
-	t.run()
-	return t
+	c.run()
+	return c
 }
 
 // run carries out the effects of all servers until there are none.
-func (t *trio) run() {
+func (c *benchCluster) run() {
 	for busy := true; busy; {
 		busy = false
-		for _, m := range t.members {
+		for _, m := range c.members {
 			for m.raft.HasEffects() {
 				e := m.raft.Effects()
-				t.queue = append(t.queue, e.Messages...)
+				c.queue = append(c.queue, e.Messages...)
 				if e.Write != nil {
-					m.raft.Persisted(t.now, e.Write.ID)
+					m.raft.Persisted(c.now, e.Write.ID)
 				}
 			}
 		}
-		for _, msg := range t.queue {
+		for _, msg := range c.queue {
 			busy = true
-			t.byID[msg.To].raft.Receive(t.now, msg)
+			c.byID[msg.To].raft.Receive(c.now, msg)
 		}
-		t.queue = t.queue[:0]
+		c.queue = c.queue[:0]
 	}
 }
 
 // compact drops the applied entries, as a driver does after a snapshot.
-func (t *trio) compact(tb testing.TB) {
-	for _, m := range t.members {
+func (c *benchCluster) compact(tb testing.TB) {
+	for _, m := range c.members {
 		meta, err := m.raft.SnapshotMeta(m.raft.Committed())
 		if err != nil {
 			tb.Fatal(err)
 		}
-		m.raft.Compact(t.now, meta)
+		m.raft.Compact(c.now, meta)
 	}
 }
 
@@ -68,8 +68,8 @@ func (t *trio) compact(tb testing.TB) {
 func BenchmarkPropose(b *testing.B) {
 	for _, batch := range []int{1, 16, 256} {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) {
-			t := newTrio(b)
-			leader := t.members[0].raft
+			c := newBenchCluster(b)
+			leader := c.members[0].raft
 			cmds := make([][]byte, batch)
 			for i := range cmds {
 				cmds[i] = make([]byte, 128)
@@ -77,12 +77,12 @@ func BenchmarkPropose(b *testing.B) {
 			b.ReportAllocs()
 			b.ResetTimer()
 			for n := 0; n < b.N; n += batch {
-				if _, _, err := leader.Propose(t.now, cmds); err != nil {
+				if _, _, err := leader.Propose(c.now, cmds); err != nil {
 					b.Fatal(err)
 				}
-				t.run()
+				c.run()
 				if leader.LastIndex()-leader.FirstIndex() > 20000 {
-					t.compact(b)
+					c.compact(b)
 				}
 			}
 			b.StopTimer()
@@ -96,16 +96,16 @@ func BenchmarkPropose(b *testing.B) {
 
 // BenchmarkRead answers linearizable reads. Sixteen share a round of heartbeats.
 func BenchmarkRead(b *testing.B) {
-	t := newTrio(b)
-	leader := t.members[0].raft
+	c := newBenchCluster(b)
+	leader := c.members[0].raft
 	b.ReportAllocs()
 	for n := 0; n < b.N; n += 16 {
 		for i := range 16 {
-			if err := leader.Read(t.now, ReadID(n+i), ReadQuorum); err != nil {
+			if err := leader.Read(c.now, ReadID(n+i), ReadQuorum); err != nil {
 				b.Fatal(err)
 			}
 		}
-		t.run()
+		c.run()
 	}
 }
 
@@ -131,17 +131,17 @@ func BenchmarkCodec(b *testing.B) {
 
 // An entry in a batch costs at most two allocations, on all three servers
 // together.
-func TestProposingAllocatesLittle(t *testing.T) {
-	trio := newTrio(t)
-	leader := trio.members[0].raft
+func TestProposeAllocations(t *testing.T) {
+	cluster := newBenchCluster(t)
+	leader := cluster.members[0].raft
 	cmds := [][]byte{[]byte("a"), []byte("b"), []byte("c"), []byte("d"), []byte("e"), []byte("f"), []byte("g"), []byte("h")}
-	perTurn := testing.AllocsPerRun(500, func() {
-		if _, _, err := leader.Propose(trio.now, cmds); err != nil {
+	perBatch := testing.AllocsPerRun(500, func() {
+		if _, _, err := leader.Propose(cluster.now, cmds); err != nil {
 			t.Fatal(err)
 		}
-		trio.run()
+		cluster.run()
 	})
-	if perEntry := perTurn / float64(len(cmds)); perEntry > 2 {
+	if perEntry := perBatch / float64(len(cmds)); perEntry > 2 {
 		t.Errorf("%.1f allocations for an entry", perEntry)
 	}
 }

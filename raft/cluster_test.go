@@ -13,18 +13,18 @@ import (
 // member is a server under test, with its disk and its state machine. The state
 // machine is the list of all entries that were applied.
 type member struct {
-	id      NodeID
-	raft    *Raft // nil while it is down
-	cfg     Config
-	disk    Stored
-	writes  []*Write // not durable yet
-	slow    bool     // a write becomes durable only when the test calls persist
-	applied []Entry
-	parts   []byte // the snapshot that is being received
-	state   []byte // the bytes of the newest snapshot on disk
+	id           NodeID
+	raft         *Raft // nil while it is down
+	cfg          Config
+	disk         Stored
+	writes       []*Write // not durable yet
+	slowDisk     bool     // a write becomes durable only when the test calls persist
+	applied      []Entry
+	incomingData []byte // the snapshot that is being received
+	snapshotData []byte // the bytes of the newest snapshot on disk
 
-	backup      Stored // an older copy of the disk
-	backupState []byte
+	backup             Stored // an older copy of the disk
+	backupSnapshotData []byte
 }
 
 // newMember returns a server that is down, with an empty disk.
@@ -39,8 +39,8 @@ func (m *member) start(now time.Duration, seed uint64) error {
 	disk := m.disk
 	disk.Entries = slices.Clone(m.disk.Entries)
 	r, err := New(now, m.cfg, disk)
-	m.raft, m.writes, m.parts = r, nil, nil
-	m.applied = decodeState(m.state)
+	m.raft, m.writes, m.incomingData = r, nil, nil
+	m.applied = decodeState(m.snapshotData)
 	return err
 }
 
@@ -53,18 +53,18 @@ func (m *member) drain(now time.Duration) Effects {
 	e := m.raft.Effects()
 	for _, p := range e.SnapshotParts {
 		if p.Offset == 0 {
-			m.parts = nil
+			m.incomingData = nil
 		}
-		if p.Offset != uint64(len(m.parts)) {
-			panic(fmt.Sprintf("%s: part at %d, have %d", m.id, p.Offset, len(m.parts)))
+		if p.Offset != uint64(len(m.incomingData)) {
+			panic(fmt.Sprintf("%s: part at %d, have %d", m.id, p.Offset, len(m.incomingData)))
 		}
-		m.parts = append(m.parts, p.Data...)
+		m.incomingData = append(m.incomingData, p.Data...)
 	}
 	if e.Write != nil {
 		m.writes = append(m.writes, e.Write)
 	}
 	if e.Restore != nil {
-		m.applied = decodeState(m.parts)
+		m.applied = decodeState(m.incomingData)
 	}
 	for _, c := range e.Committed {
 		if want := m.lastApplied() + 1; c.Index != want {
@@ -95,7 +95,7 @@ func (m *member) persist(now time.Duration) {
 	}
 	if w.Snapshot != nil {
 		m.disk.Snapshot, m.disk.Entries = *w.Snapshot, nil
-		m.state = m.parts
+		m.snapshotData = m.incomingData
 	}
 	if len(w.Entries) > 0 {
 		first := w.Entries[0].Index
@@ -116,7 +116,7 @@ func (m *member) compact(now time.Duration) error {
 	if err != nil {
 		return err
 	}
-	m.state = encodeState(m.applied)
+	m.snapshotData = encodeState(m.applied)
 	m.disk.Snapshot = meta
 	m.raft.Compact(now, meta)
 	first := m.raft.FirstIndex()
@@ -128,11 +128,11 @@ func (m *member) readSnapshot(s SnapshotRead) (data []byte, last bool, err error
 	if s.Meta.Index != m.disk.Snapshot.Index {
 		return nil, false, fmt.Errorf("snapshot %d is gone", s.Meta.Index)
 	}
-	if s.Offset > uint64(len(m.state)) {
+	if s.Offset > uint64(len(m.snapshotData)) {
 		return nil, false, fmt.Errorf("snapshot %d ends before %d", s.Meta.Index, s.Offset)
 	}
-	end := min(int(s.Offset)+s.Max, len(m.state))
-	return m.state[s.Offset:end], end == len(m.state), nil
+	end := min(int(s.Offset)+s.Max, len(m.snapshotData))
+	return m.snapshotData[s.Offset:end], end == len(m.snapshotData), nil
 }
 
 // encodeState and decodeState convert a state machine to a snapshot and back.

@@ -42,54 +42,54 @@ const (
 // types.
 func AppendMessage(dst []byte, m Message) []byte {
 	dst = append(dst, codecVersion, 0)
-	kind := len(dst) - 1
+	kindOffset := len(dst) - 1
 	dst = wire.AppendString(dst, string(m.From))
 	dst = wire.AppendString(dst, string(m.To))
 	dst = wire.AppendUvarint(dst, uint64(m.Cluster))
 	dst = wire.AppendUvarint(dst, uint64(m.Term))
 	switch b := m.Body.(type) {
 	case VoteRequest:
-		dst[kind] = kindVoteRequest
+		dst[kindOffset] = kindVoteRequest
 		dst = appendUvarints(dst, uint64(b.LastIndex), uint64(b.LastTerm))
 		dst = wire.AppendBool(wire.AppendBool(dst, b.Pre), b.Transfer)
 	case VoteResponse:
-		dst[kind] = kindVoteResponse
+		dst[kindOffset] = kindVoteResponse
 		dst = wire.AppendBool(wire.AppendBool(dst, b.Pre), b.Granted)
 	case AppendRequest:
-		dst[kind] = kindAppendRequest
+		dst[kindOffset] = kindAppendRequest
 		dst = appendAppendRequest(dst, b)
 	case AppendAccept:
-		dst[kind] = kindAppendAccept
+		dst[kindOffset] = kindAppendAccept
 		dst = appendUvarints(dst, uint64(b.Match))
 	case AppendReject:
-		dst[kind] = kindAppendReject
+		dst[kindOffset] = kindAppendReject
 		dst = appendUvarints(dst, uint64(b.PrevIndex), uint64(b.HintTerm), uint64(b.HintIndex))
 	case Heartbeat:
-		dst[kind] = kindHeartbeat
+		dst[kindOffset] = kindHeartbeat
 		dst = appendUvarints(dst, b.Round, uint64(b.SentAt), uint64(b.Commit))
 	case HeartbeatAck:
-		dst[kind] = kindHeartbeatAck
+		dst[kindOffset] = kindHeartbeatAck
 		dst = appendUvarints(dst, b.Round, uint64(b.SentAt))
 	case SnapshotPart:
-		dst[kind] = kindSnapshotPart
+		dst[kindOffset] = kindSnapshotPart
 		dst = AppendSnapshotMeta(dst, b.Meta)
 		dst = wire.AppendBool(appendUvarints(dst, b.Offset), b.Last)
 		dst = wire.AppendBytes(dst, b.Data)
 	case SnapshotAck:
-		dst[kind] = kindSnapshotAck
+		dst[kindOffset] = kindSnapshotAck
 		dst = appendUvarints(dst, uint64(b.Index), b.Received)
 	case TimeoutNow:
-		dst[kind] = kindTimeoutNow
+		dst[kindOffset] = kindTimeoutNow
 	case ReadRequest:
-		dst[kind] = kindReadRequest
+		dst[kindOffset] = kindReadRequest
 		dst = appendUvarints(dst, b.Seq, uint64(b.Mode))
 	case ReadResponse:
-		dst[kind] = kindReadResponse
+		dst[kindOffset] = kindReadResponse
 		dst = wire.AppendBool(appendUvarints(dst, b.Seq, uint64(b.Index)), b.OK)
 	case StaleTerm:
-		dst[kind] = kindStaleTerm
+		dst[kindOffset] = kindStaleTerm
 	case Fork:
-		dst[kind] = kindFork
+		dst[kindOffset] = kindFork
 		dst = appendUvarints(dst, uint64(b.Last.Index), uint64(b.Last.Term))
 	default:
 		panic(fmt.Sprintf("raft: encode message: unknown body %T", m.Body))
@@ -251,11 +251,11 @@ func readVersion(r *wire.Reader) {
 
 // Indexes, terms and times are below 2^63, so that adding a length to one cannot
 // overflow.
-func readIndex(r *wire.Reader) Index        { return Index(readHalf(r)) }
-func readTerm(r *wire.Reader) Term          { return Term(readHalf(r)) }
-func readTime(r *wire.Reader) time.Duration { return time.Duration(readHalf(r)) }
+func readIndex(r *wire.Reader) Index        { return Index(readUint63(r)) }
+func readTerm(r *wire.Reader) Term          { return Term(readUint63(r)) }
+func readTime(r *wire.Reader) time.Duration { return time.Duration(readUint63(r)) }
 
-func readHalf(r *wire.Reader) uint64 {
+func readUint63(r *wire.Reader) uint64 {
 	v := r.Uvarint()
 	if v > math.MaxInt64 {
 		r.Fail(fmt.Errorf("%w: number %d", wire.ErrValue, v))

@@ -10,8 +10,8 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// messages returns a message of each kind with all fields set.
-func messages() []Message {
+// sampleMessages returns a message of each kind with all fields set.
+func sampleMessages() []Message {
 	c := configOf("n1", "n2")
 	c.Learners, c.Outgoing = peersOf("n4"), peersOf("n1", "n3", "n4")
 	config := AppendConfiguration(nil, c)
@@ -39,8 +39,8 @@ func messages() []Message {
 	return all
 }
 
-func TestDecodeMessageReturnsWhatWasEncoded(t *testing.T) {
-	for _, m := range messages() {
+func TestMessageRoundTrip(t *testing.T) {
+	for _, m := range sampleMessages() {
 		b := AppendMessage([]byte("prefix"), m)
 		got, err := DecodeMessage(b[len("prefix"):])
 		if err != nil {
@@ -52,8 +52,8 @@ func TestDecodeMessageReturnsWhatWasEncoded(t *testing.T) {
 	}
 }
 
-func TestDecodeMessageRefusesIncompleteMessages(t *testing.T) {
-	for _, m := range messages() {
+func TestDecodeMessageRejectsWrongLength(t *testing.T) {
+	for _, m := range sampleMessages() {
 		b := AppendMessage(nil, m)
 		for n := range b {
 			if got, err := DecodeMessage(b[:n]); err == nil {
@@ -66,17 +66,17 @@ func TestDecodeMessageRefusesIncompleteMessages(t *testing.T) {
 	}
 }
 
-func TestDecodeMessageRefusesWhatNoServerSends(t *testing.T) {
+func TestDecodeMessageRejectsInvalidMessages(t *testing.T) {
 	entry := func(e Entry) Message {
 		return Message{From: "n1", To: "n2", Term: 7, Body: AppendRequest{Entries: []Entry{e}}}
 	}
-	version := AppendMessage(nil, messages()[0])
-	version[0] = 9
-	kind := AppendMessage(nil, messages()[0])
-	kind[1] = 99
+	badVersion := AppendMessage(nil, sampleMessages()[0])
+	badVersion[0] = 9
+	badKind := AppendMessage(nil, sampleMessages()[0])
+	badKind[1] = 99
 	for name, b := range map[string][]byte{
-		"version":                    version,
-		"kind":                       kind,
+		"version":                    badVersion,
+		"kind":                       badKind,
 		"entry of a future term":     AppendMessage(nil, entry(Entry{Index: 1, Term: 8})),
 		"entry of term 0":            AppendMessage(nil, entry(Entry{Index: 1})),
 		"entry of an unknown kind":   AppendMessage(nil, entry(Entry{Index: 1, Term: 1, Kind: 3})),
@@ -91,8 +91,8 @@ func TestDecodeMessageRefusesWhatNoServerSends(t *testing.T) {
 	}
 }
 
-func TestReadEntryReturnsWhatWasEncoded(t *testing.T) {
-	want := messages()[2].Body.(AppendRequest).Entries
+func TestEntryRoundTrip(t *testing.T) {
+	want := sampleMessages()[2].Body.(AppendRequest).Entries
 	var b []byte
 	for _, e := range want {
 		b = AppendEntry(b, e)
@@ -106,7 +106,7 @@ func TestReadEntryReturnsWhatWasEncoded(t *testing.T) {
 // FuzzDecodeMessage checks that no input makes the decoder panic. If a message is
 // decoded, then encoding and decoding it again must not change it.
 func FuzzDecodeMessage(f *testing.F) {
-	for _, m := range messages() {
+	for _, m := range sampleMessages() {
 		f.Add(AppendMessage(nil, m))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -114,8 +114,8 @@ func FuzzDecodeMessage(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again := AppendMessage(nil, m)
-		m2, err := DecodeMessage(again)
+		encoded := AppendMessage(nil, m)
+		m2, err := DecodeMessage(encoded)
 		if err != nil {
 			t.Fatalf("%v does not decode again: %v", m, err)
 		}
@@ -134,16 +134,16 @@ func FuzzReadEntry(f *testing.F) {
 		if err != nil {
 			return
 		}
-		var again []byte
+		var encoded []byte
 		for _, e := range entries {
-			again = AppendEntry(again, e)
+			encoded = AppendEntry(encoded, e)
 		}
-		back, err := decodeEntries(again)
-		if diff := cmp.Diff(entries, back); diff != "" || err != nil {
+		decoded, err := decodeEntries(encoded)
+		if diff := cmp.Diff(entries, decoded); diff != "" || err != nil {
 			t.Fatalf("%v (-want +got):\n%s", err, diff)
 		}
-		if len(again) > len(b) {
-			t.Fatalf("%d bytes became %d: %x", len(b), len(again), bytes.TrimSpace(again))
+		if len(encoded) > len(b) {
+			t.Fatalf("%d bytes became %d: %x", len(b), len(encoded), bytes.TrimSpace(encoded))
 		}
 	})
 }
@@ -152,15 +152,15 @@ func FuzzReadEntry(f *testing.F) {
 // even if no correct cluster would send them.
 func FuzzReceive(f *testing.F) {
 	var all []byte
-	for _, m := range messages() {
+	for _, m := range sampleMessages() {
 		b := AppendMessage(nil, m)
 		all = wire.AppendBytes(all, b)
 		f.Add(wire.AppendBytes(nil, b), true)
 	}
 	f.Add(all, false)
-	f.Fuzz(func(t *testing.T, b []byte, lead bool) {
+	f.Fuzz(func(t *testing.T, b []byte, asLeader bool) {
 		c := newCore(t, nil, 1, 1)
-		if lead {
+		if asLeader {
 			c.makeLeader()
 		}
 		for r := wire.NewReader(b); r.Len() > 0; {
@@ -199,9 +199,9 @@ func FuzzDecodeConfiguration(f *testing.F) {
 		if err := c.Validate(); err != nil {
 			t.Fatalf("takes %v: %v", c, err)
 		}
-		again, err := DecodeConfiguration(AppendConfiguration(nil, c))
-		if err != nil || !again.Equal(c) {
-			t.Fatalf("%v became %v, %v", c, again, err)
+		decoded, err := DecodeConfiguration(AppendConfiguration(nil, c))
+		if err != nil || !decoded.Equal(c) {
+			t.Fatalf("%v became %v, %v", c, decoded, err)
 		}
 	})
 }

@@ -16,7 +16,7 @@ type core struct {
 // newCore returns the server n1 of a cluster of three. Its log has an entry for
 // each of the given terms, and the first entry is the configuration. It is in
 // the last of these terms.
-func newCore(t *testing.T, change func(*Config, *Stored), terms ...Term) *core {
+func newCore(t *testing.T, configure func(*Config, *Stored), terms ...Term) *core {
 	t.Helper()
 	cfg := Config{
 		ID:                 "n1",
@@ -34,14 +34,14 @@ func newCore(t *testing.T, change func(*Config, *Stored), terms ...Term) *core {
 		st.Entries = append(st.Entries, e)
 		st.Hard = HardState{Cluster: 1, Term: term}
 	}
-	if change != nil {
-		change(&cfg, &st)
+	if configure != nil {
+		configure(&cfg, &st)
 	}
 	r, err := New(0, cfg, st)
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Long after the start, it may vote again; see standsByLeader.
+	// Long after the start, it may vote again; see inLeaderLease.
 	return &core{Raft: r, t: t, now: time.Second}
 }
 

@@ -126,7 +126,7 @@
 //	  a message waits for the disk        effects.go      send, sendDurable
 //	  committed entries are handed out    effects.go      Effects
 //	Reads
-//	  a read is confirmed                 read.go         Read, answerReads
+//	  a read is confirmed                 read.go         Read, finishConfirmedReads
 //	  a lease replaces the confirmation   read.go         LeaseUntil
 //	Snapshots
 //	  the log is shortened                snapshot.go     Compact
@@ -135,7 +135,7 @@
 //	Members
 //	  a cluster is founded                raft.go         Bootstrap
 //	  members are added or removed        membership.go   ChangeMembers
-//	  a server has lost its disk          newcomer.go
+//	  a server has lost its disk          recovering.go
 //	  a majority is lost for good         recover.go      Raft.Recover, Epoch
 //
 // raft.go is the place to start reading: each event enters there. types.go,

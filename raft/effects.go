@@ -4,13 +4,13 @@ package raft
 type outbox struct {
 	messages      []Message
 	reads         []ReadResult
-	parts         []SnapshotPart
+	chunks        []SnapshotPart
 	snapshotReads []SnapshotRead
 	restore       *SnapshotMeta
 
 	// What the last call of Effects returned. The next call reuses the memory.
-	givenMessages []Message
-	givenReads    []ReadResult
+	prevMessages []Message
+	prevReads    []ReadResult
 }
 
 // Effects returns what the driver must do since the last call. All commands
@@ -21,41 +21,43 @@ func (r *Raft) Effects() Effects {
 	if r.role == Leader {
 		r.replicate()
 	}
-	r.asked.send(r)
+	r.forwarded.send(r)
 	o := &r.out
 	e := Effects{
 		Messages:      o.messages,
-		SnapshotParts: o.parts,
-		Write:         r.disk.take(r.hard, &r.log),
+		SnapshotParts: o.chunks,
+		Write:         r.disk.issueWrite(r.hard, &r.log),
 		Restore:       o.restore,
-		Committed:     r.log.ready(),
+		Committed:     r.log.undelivered(),
 		Reads:         o.reads,
 		SnapshotReads: o.snapshotReads,
 	}
-	r.log.handed += Index(len(e.Committed))
-	messages, reads := o.givenMessages, o.givenReads
+	r.log.delivered += Index(len(e.Committed))
+	messages, reads := o.prevMessages, o.prevReads
 	clear(messages)
-	*o = outbox{messages: messages[:0], reads: reads[:0], givenMessages: e.Messages, givenReads: e.Reads}
+	*o = outbox{messages: messages[:0], reads: reads[:0], prevMessages: e.Messages, prevReads: e.Reads}
 	return e
 }
 
 // HasEffects reports whether Effects may have something to do.
 func (r *Raft) HasEffects() bool {
 	o := &r.out
-	return len(o.messages)+len(o.reads)+len(o.parts)+len(o.snapshotReads) > 0 ||
-		o.restore != nil || r.disk.pending() || len(r.log.ready()) > 0 ||
-		r.role == Leader && r.lead.dirty || r.asked.unsent()
+	return len(o.messages)+len(o.reads)+len(o.chunks)+len(o.snapshotReads) > 0 ||
+		o.restore != nil || r.disk.hasPending() || len(r.log.undelivered()) > 0 ||
+		r.role == Leader && r.lead.dirty || r.forwarded.hasUnsent()
 }
 
 // send sends a message of this term as soon as the term and the vote are durable.
 // Nearly always they are already.
-func (r *Raft) send(to NodeID, body Body) { r.post(r.disk.hardAt, to, r.hard.Term, body) }
+func (r *Raft) send(to NodeID, body Body) { r.sendAfter(r.disk.lastHardWrite, to, r.hard.Term, body) }
 
 // sendDurable sends a message of this term once all writes so far are durable.
-func (r *Raft) sendDurable(to NodeID, body Body) { r.post(r.disk.lastAt, to, r.hard.Term, body) }
+func (r *Raft) sendDurable(to NodeID, body Body) {
+	r.sendAfter(r.disk.lastWrite, to, r.hard.Term, body)
+}
 
-// post sends a message after a write.
-func (r *Raft) post(after WriteID, to NodeID, term Term, body Body) {
+// sendAfter sends a message after a write.
+func (r *Raft) sendAfter(after WriteID, to NodeID, term Term, body Body) {
 	m := Message{From: r.cfg.ID, To: to, Cluster: r.hard.Cluster, Term: term, Body: body}
 	if after > r.disk.durable {
 		r.disk.hold(after, m)
@@ -75,10 +77,10 @@ func (r *Raft) post(after WriteID, to NodeID, term Term, body Body) {
 // the cluster neither its leader nor the lease. And a leader sends entries to
 // its followers before they are on its own disk (thesis 10.2.1).
 type disk struct {
-	issued  WriteID // the last Write that the driver was given
-	durable WriteID // the last one that is durable
-	hardAt  WriteID // the last one with a term and vote; it may still be next
-	lastAt  WriteID // the last one of any kind; it may still be next
+	issued        WriteID // the last Write that the driver was given
+	durable       WriteID // the last one that is durable
+	lastHardWrite WriteID // the last one with a term and vote; it may still be next
+	lastWrite     WriteID // the last one of any kind; it may still be next
 
 	next     nextWrite
 	inFlight []issuedWrite // issued but not durable yet, in order
@@ -109,14 +111,14 @@ type heldMessage struct {
 // oldest is dropped, which is the same to the protocol as a lost message.
 const maxHeld = 1024
 
-func (d *disk) pending() bool {
+func (d *disk) hasPending() bool {
 	return d.next.hard || d.next.snapshot != nil || d.next.from > 0
 }
 
 // hardChanged records that the hard state must be written.
 func (d *disk) hardChanged() {
 	d.next.hard = true
-	d.hardAt, d.lastAt = d.issued+1, d.issued+1
+	d.lastHardWrite, d.lastWrite = d.issued+1, d.issued+1
 }
 
 // appended records that the entries from from on must be written.
@@ -124,7 +126,7 @@ func (d *disk) appended(from Index) {
 	if d.next.from == 0 || from < d.next.from {
 		d.next.from = from
 	}
-	d.lastAt = d.issued + 1
+	d.lastWrite = d.issued + 1
 }
 
 // truncated records that the log no longer has the old entries from from on. A
@@ -139,12 +141,12 @@ func (d *disk) truncated(from Index) {
 func (d *disk) restored(meta SnapshotMeta) {
 	d.truncated(1)
 	d.next.snapshot, d.next.from = &meta, 0
-	d.lastAt = d.issued + 1
+	d.lastWrite = d.issued + 1
 }
 
-// take returns the next Write, or nil if there is nothing to write.
-func (d *disk) take(hard HardState, l *log) *Write {
-	if !d.pending() {
+// issueWrite returns the next Write, or nil if there is nothing to write.
+func (d *disk) issueWrite(hard HardState, l *log) *Write {
+	if !d.hasPending() {
 		return nil
 	}
 	d.issued++
@@ -153,21 +155,21 @@ func (d *disk) take(hard HardState, l *log) *Write {
 		copied := hard // a copy, so that the parameter itself need not be allocated
 		w.Hard = &copied
 	}
-	covers := Index(0) // this write makes the log durable up to here
+	lastIndex := Index(0) // this write makes the log durable up to here
 	if d.next.from > 0 {
 		w.Entries = l.slice(d.next.from, l.last())
-		covers = l.last()
+		lastIndex = l.last()
 	} else if w.Snapshot != nil {
-		covers = w.Snapshot.Index
+		lastIndex = w.Snapshot.Index
 	}
-	d.inFlight = append(d.inFlight, issuedWrite{id: w.ID, last: covers})
+	d.inFlight = append(d.inFlight, issuedWrite{id: w.ID, last: lastIndex})
 	d.next = nextWrite{}
 	return w
 }
 
-// confirm records that all writes up to id are durable. It returns the index up
+// markDurable records that all writes up to id are durable. It returns the index up
 // to which the log is durable now.
-func (d *disk) confirm(id WriteID, stable Index) Index {
+func (d *disk) markDurable(id WriteID, stable Index) Index {
 	d.durable = max(d.durable, min(id, d.issued))
 	n := 0
 	for n < len(d.inFlight) && d.inFlight[n].id <= d.durable {

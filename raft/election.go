@@ -8,35 +8,35 @@ import (
 
 // election is what a follower or a candidate knows of leaders and votes.
 type election struct {
-	due   time.Duration   // when to campaign
-	heard time.Duration   // when the leader was last heard, or longAgo
-	votes map[NodeID]bool // answers to this server's campaign: granted or not
-	late  map[NodeID]bool // votes of this term, kept while it asks for pre-votes again; see countLateVote
+	deadline  time.Duration   // when to campaign
+	lastHeard time.Duration   // when the leader was last heard, or longAgo
+	votes     map[NodeID]bool // answers to this server's campaign: granted or not
+	lateVotes map[NodeID]bool // votes of this term, kept while it asks for pre-votes again; see countLateVote
 
-	abstains bool // see Abstain
+	abstaining bool // see Abstain
 }
 
 // Abstain keeps this server from campaigning, as long as it could not do a
 // leader's work. It still votes for others.
-func (r *Raft) Abstain(yes bool) { r.election.abstains = yes }
+func (r *Raft) Abstain(abstain bool) { r.election.abstaining = abstain }
 
 // StepDown ends this server's leadership or candidacy.
 func (r *Raft) StepDown(now time.Duration) {
-	r.advance(now)
+	r.advanceClock(now)
 	if r.role != Follower {
 		r.becomeFollower(r.hard.Term)
 	}
 }
 
-// drawElectionTimeout restarts the election timer. "Raft uses randomized
+// resetElectionTimer restarts the election timer. "Raft uses randomized
 // election timeouts to ensure that split votes are rare and that they are
 // resolved quickly" (raft 5.2).
-func (r *Raft) drawElectionTimeout() {
-	r.election.due = r.now + drawBetween(r.cfg.Rand, r.cfg.ElectionTimeoutMin, r.cfg.ElectionTimeoutMax)
+func (r *Raft) resetElectionTimer() {
+	r.election.deadline = r.now + randomDuration(r.cfg.Rand, r.cfg.ElectionTimeoutMin, r.cfg.ElectionTimeoutMax)
 }
 
-// drawBetween returns a duration in [low, high), or low if there is none.
-func drawBetween(rnd *rand.Rand, low, high time.Duration) time.Duration {
+// randomDuration returns a duration in [low, high), or low if there is none.
+func randomDuration(rnd *rand.Rand, low, high time.Duration) time.Duration {
 	if high <= low {
 		return low
 	}
@@ -50,7 +50,7 @@ func drawBetween(rnd *rand.Rand, low, high time.Duration) time.Duration {
 // committed" (thesis 4.2.2). A server without any configuration waits for one
 // (thesis 4.1), and a newcomer or a fenced server waits for its log.
 func (r *Raft) mayCampaign() bool {
-	if r.election.abstains || r.hard.Newcomer() || r.Fenced() || r.diverged != "" {
+	if r.election.abstaining || r.hard.Newcomer() || r.Fenced() || r.stopReason != "" {
 		return false
 	}
 	if r.members.quorum.contains(r.cfg.ID) {
@@ -67,15 +67,15 @@ func (r *Raft) mayCampaign() bool {
 	return false
 }
 
-// standsByLeader reports whether this server ignores vote requests because it
+// inLeaderLease reports whether this server ignores vote requests because it
 // has a leader: "if a server receives a RequestVote request within the minimum
 // election timeout of hearing from a current leader, it does not update its
 // term or grant its vote" (thesis 4.2.3). Leases rely on it.
-func (r *Raft) standsByLeader() bool {
+func (r *Raft) inLeaderLease() bool {
 	if r.cfg.DisableCheckQuorum {
 		return false
 	}
-	return r.role == Leader || r.election.heard > longAgo && r.now < r.election.heard+r.cfg.ElectionTimeoutMin
+	return r.role == Leader || r.election.lastHeard > longAgo && r.now < r.election.lastHeard+r.cfg.ElectionTimeoutMin
 }
 
 // campaign tries to become leader. With pre-votes it first asks whether it could
@@ -86,12 +86,12 @@ func (r *Raft) campaign() {
 		return
 	}
 	if r.role == Candidate {
-		r.election.late = r.election.votes
+		r.election.lateVotes = r.election.votes
 	}
 	r.role = PreCandidate
 	r.setLeader("")
 	r.trace(asksForPreVotes, r.hard.Term+1)
-	r.openPoll(r.hard.Term+1, VoteRequest{Pre: true})
+	r.requestVotes(r.hard.Term+1, VoteRequest{Pre: true})
 }
 
 // startElection raises the term and asks for votes. With transfer, the voters
@@ -101,18 +101,18 @@ func (r *Raft) startElection(transfer bool) {
 	r.role = Candidate
 	r.setLeader("")
 	r.trace(campaigns)
-	r.openPoll(r.hard.Term, VoteRequest{Transfer: transfer})
+	r.requestVotes(r.hard.Term, VoteRequest{Transfer: transfer})
 }
 
-// openPoll votes for this server and asks the other voters for their votes.
-func (r *Raft) openPoll(term Term, request VoteRequest) {
-	r.members.founded(r.log.commit)
-	r.drawElectionTimeout()
+// requestVotes votes for this server and asks the other voters for their votes.
+func (r *Raft) requestVotes(term Term, request VoteRequest) {
+	r.members.endBootstrapIfCommitted(r.log.commit)
+	r.resetElectionTimer()
 	r.election.votes = map[NodeID]bool{r.cfg.ID: true}
 	request.LastIndex, request.LastTerm = r.log.last(), r.log.lastTerm()
 	for _, id := range r.members.current().memberIDs() {
 		if id != r.cfg.ID && r.members.quorum.contains(id) {
-			r.post(r.disk.hardAt, id, term, request)
+			r.sendAfter(r.disk.lastHardWrite, id, term, request)
 		}
 	}
 	r.countVotes()
@@ -121,21 +121,21 @@ func (r *Raft) openPoll(term Term, request VoteRequest) {
 // handleVoteRequest grants the vote if this server has not voted for another
 // candidate in this term (raft 5.2), and if the candidate's log is at least as
 // up-to-date as its own (raft 5.4.1). A server that lost its log grants no vote;
-// see newcomer.go. A pre-vote depends on the logs alone, and promises nothing.
+// see recovering.go. A pre-vote depends on the logs alone, and promises nothing.
 func (r *Raft) handleVoteRequest(m Message, b VoteRequest) {
 	upToDate := b.LastTerm > r.log.lastTerm() || b.LastTerm == r.log.lastTerm() && b.LastIndex >= r.log.last()
-	upToDate = upToDate && r.remembersEnough(m.From, b)
+	upToDate = upToDate && r.mayVoteFor(m.From, b)
 	if b.Pre {
-		r.post(r.disk.hardAt, m.From, m.Term, VoteResponse{Pre: true, Granted: upToDate})
+		r.sendAfter(r.disk.lastHardWrite, m.From, m.Term, VoteResponse{Pre: true, Granted: upToDate})
 		return
 	}
-	unused := r.hard.Vote == "" || r.hard.Newcomer()
-	free := unused && r.leader == "" || r.hard.Vote == m.From
-	granted := free && upToDate
-	if granted && unused {
+	notVoted := r.hard.Vote == "" || r.hard.Newcomer()
+	canVote := notVoted && r.leader == "" || r.hard.Vote == m.From
+	granted := canVote && upToDate
+	if granted && notVoted {
 		r.becomeFollower(r.hard.Term)
 		r.setTerm(r.hard.Term, m.From)
-		r.drawElectionTimeout()
+		r.resetElectionTimer()
 		r.trace(votesFor, m.From)
 	}
 	r.send(m.From, VoteResponse{Granted: granted})
@@ -151,7 +151,7 @@ func (r *Raft) handleVoteResponse(from NodeID, b VoteResponse) {
 		r.countLateVote(from, b)
 		return
 	}
-	if _, answered := r.election.votes[from]; !answered {
+	if _, responded := r.election.votes[from]; !responded {
 		r.election.votes[from] = b.Granted
 	}
 	r.countVotes()
@@ -164,11 +164,11 @@ func (r *Raft) handleVoteResponse(from NodeID, b VoteResponse) {
 // follows a leader, because the set of voters may have changed since.
 func (r *Raft) countLateVote(from NodeID, b VoteResponse) {
 	getsLateVote.Hit()
-	if b.Pre || !b.Granted || r.role != PreCandidate || r.election.late == nil {
+	if b.Pre || !b.Granted || r.role != PreCandidate || r.election.lateVotes == nil {
 		return
 	}
-	r.election.late[from] = true
-	if r.members.quorum.tally(r.election.late) == voteWon {
+	r.election.lateVotes[from] = true
+	if r.members.quorum.tally(r.election.lateVotes) == voteWon {
 		r.becomeLeader()
 	}
 }
@@ -185,7 +185,7 @@ func (r *Raft) countVotes() {
 	case voteLost:
 		r.trace(losesElection, r.role)
 		r.role = Follower
-		r.election.votes, r.election.late = nil, nil
+		r.election.votes, r.election.lateVotes = nil, nil
 	}
 }
 
@@ -195,16 +195,16 @@ func (r *Raft) countVotes() {
 // instead.
 func (r *Raft) becomeLeader() {
 	r.role = Leader
-	r.election.votes, r.election.late = nil, nil
+	r.election.votes, r.election.lateVotes = nil, nil
 	r.incoming = nil
 	r.setLeader(r.cfg.ID)
 	r.lead = newLeadership(r)
 	r.trace(becomesLeader)
 	if c := r.members.provisional; !c.IsZero() {
-		r.appendOwn(EntryConfig, AppendConfiguration(nil, c))
-		r.members.quorum.all = true // until it is committed; see propose
+		r.appendAsLeader(EntryConfig, AppendConfiguration(nil, c))
+		r.members.quorum.unanimous = true // until it is committed; see propose
 	} else {
-		r.appendOwn(EntryNoop, nil)
+		r.appendAsLeader(EntryNoop, nil)
 	}
 }
 
@@ -223,10 +223,10 @@ func (r *Raft) becomeFollower(term Term) {
 		r.trace(stepsDown)
 		r.failReads()
 		r.lead = nil
-		r.drawElectionTimeout()
+		r.resetElectionTimer()
 	}
 	r.role = Follower
-	r.election.votes, r.election.late = nil, nil
+	r.election.votes, r.election.lateVotes = nil, nil
 	r.setLeader("")
 }
 
@@ -245,9 +245,9 @@ func (r *Raft) follow(leader NodeID) bool {
 		yieldsToLeader.Hit()
 	}
 	r.setLeader(leader)
-	r.members.deposed()
-	r.election.heard = r.now
-	r.drawElectionTimeout()
+	r.members.endBootstrap()
+	r.election.lastHeard = r.now
+	r.resetElectionTimer()
 	return true
 }
 
@@ -255,7 +255,7 @@ func (r *Raft) follow(leader NodeID) bool {
 // they are durable.
 func (r *Raft) setTerm(term Term, vote NodeID) {
 	if term > r.hard.Term {
-		r.fill = 0 // a newcomer asks each new leader again
+		r.catchUpIndex = 0 // a newcomer asks each new leader again
 	}
 	r.hard.Term, r.hard.Vote = term, vote
 	r.disk.hardChanged()
@@ -268,7 +268,7 @@ func (r *Raft) setLeader(id NodeID) {
 		return
 	}
 	r.leader = id
-	r.asked.fail(r)
+	r.forwarded.failAll(r)
 	if id != "" && id != r.cfg.ID {
 		r.trace(follows, id)
 	}

@@ -26,7 +26,7 @@ const (
 	electionBits = 25
 	serverBits   = 6
 	firstEpoch   = Epoch(1) << (40 - electionBits)
-	lastSecond   = 1<<32 - 1<<16 // in 2106; leaves room for recoveries after one with a wrong clock
+	maxUnixTime  = 1<<32 - 1<<16 // in 2106; leaves room for recoveries after one with a wrong clock
 )
 
 // Epoch returns the history that the term belongs to.
@@ -43,7 +43,7 @@ func (e Epoch) FirstTerm() Term { return Term(e) << electionBits }
 // next returns an epoch above e for a recovery at the given Unix time. server is
 // the recovering server's position among the cluster's members.
 func (e Epoch) next(unix int64, server int) Epoch {
-	second := max(Epoch(min(max(unix, 0), lastSecond)), max(e, firstEpoch)>>serverBits+1)
+	second := max(Epoch(min(max(unix, 0), maxUnixTime)), max(e, firstEpoch)>>serverBits+1)
 	return second<<serverBits | Epoch(server)%(1<<serverBits)
 }
 

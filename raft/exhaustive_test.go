@@ -15,15 +15,15 @@ var exhaustive = flag.Bool("exhaustive", false, "search all states of the scopes
 // scopes are the searches. Every leader begins with an entry of its own, so two
 // terms have at least two entries.
 var scopes = []scope{
-	{name: "one term, slow disks", disks: fresh, last: 2, slow: true, limit: counts{Commands: 1, Crashes: 1}},
-	{name: "two terms", disks: fresh, last: 3, limit: counts{Crashes: 1}},
-	{name: "a lost append is sent again", disks: fresh, last: 2, limit: counts{Beats: 1, Commands: 1}},
-	{name: "figure 8", disks: figure8, last: 5},
+	{name: "one term, slow disks", disks: freshDisks, lastTerm: 2, slowDisks: true, limit: counts{Commands: 1, Crashes: 1}},
+	{name: "two terms", disks: freshDisks, lastTerm: 3, limit: counts{Crashes: 1}},
+	{name: "a lost append is sent again", disks: freshDisks, lastTerm: 2, limit: counts{Heartbeats: 1, Commands: 1}},
+	{name: "figure 8", disks: figure8, lastTerm: 5},
 }
 
-// fresh holds the disks of three servers in term 1. They have only a
+// freshDisks holds the disks of three servers in term 1. They have only a
 // configuration.
-var fresh = [3]Stored{diskOf(1), diskOf(1), diskOf(1)}
+var freshDisks = [3]Stored{diskOf(1), diskOf(1), diskOf(1)}
 
 // figure8 holds the disks of figure 8 (c) in the paper, reduced to three
 // servers. n1 led term 2 and n3 led term 3, and no other server has their
@@ -36,9 +36,9 @@ var figure8 = [3]Stored{diskOf(3, 2), diskOf(3), diskOf(3, 3)}
 
 // diskOf returns the disk of a server in the term hard. It has a snapshot at
 // index 1 with the configuration, and after it an entry for each of the terms.
-func diskOf(hard Term, terms ...Term) Stored {
-	meta := SnapshotMeta{Index: 1, Term: 1, Config: configOf(trioIDs[:]...)}
-	return Stored{Hard: HardState{Cluster: 1, Term: hard}, Snapshot: meta, Entries: entries(2, terms...)}
+func diskOf(currentTerm Term, terms ...Term) Stored {
+	meta := SnapshotMeta{Index: 1, Term: 1, Config: configOf(serverIDs[:]...)}
+	return Stored{Hard: HardState{Cluster: 1, Term: currentTerm}, Snapshot: meta, Entries: entries(2, terms...)}
 }
 
 // TestAllInterleavings searches for a state that breaks one of the five
@@ -56,13 +56,13 @@ func TestAllInterleavings(t *testing.T) {
 			if x.failure != nil {
 				t.Fatalf("%v, after\n%s", x.failure, x.path())
 			}
-			all := "all"
+			coverage := "all"
 			if len(x.visits) >= limit {
-				all = "the first"
+				coverage = "the first"
 			}
 			t.Logf("%s %d states, up to %d events away, %d states of a server, %.0f states/s",
-				all, len(x.visits), x.depth, len(x.servers.table), float64(len(x.visits))/time.Since(start).Seconds())
-			if *exhaustive && all != "all" {
+				coverage, len(x.visits), x.depth, len(x.servers.table), float64(len(x.visits))/time.Since(start).Seconds())
+			if *exhaustive && coverage != "all" {
 				t.Error("the search did not end")
 			}
 		})
@@ -101,7 +101,7 @@ func commitsOldTerms(r *Raft) {
 	if r.role != Leader {
 		return
 	}
-	index := reached(r.members.quorum, 0, func(id NodeID) Index {
+	index := quorumValue(r.members.quorum, 0, func(id NodeID) Index {
 		if p := r.lead.peer(id); p != nil {
 			return p.match
 		}
@@ -109,7 +109,7 @@ func commitsOldTerms(r *Raft) {
 	})
 	if index > r.log.commit {
 		r.log.commit, r.lead.dirty = index, true
-		r.settle()
+		r.advanceSettled()
 	}
 }
 
@@ -150,10 +150,10 @@ func truncatesAlways(r *Raft, m Message) Message {
 func TestSearchFindsPlantedBugs(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it tests the search itself, on many states")
 	for _, c := range []struct {
-		name  string
-		plant bug
-		scope scope
-		rule  string
+		name      string
+		planted   bug
+		scope     scope
+		invariant string
 	}{
 		{"a vote is forgotten in a crash", bug{onRestart: func(d *Stored) { d.Hard.Vote = "" }}, scopes[1], "election safety"},
 		{"a vote leaves before it is durable", bug{persistsEarly: true}, scopes[0], "election safety"},
@@ -163,9 +163,9 @@ func TestSearchFindsPlantedBugs(t *testing.T) {
 		{"an entry of an older term is committed by counting", bug{onEvent: commitsOldTerms}, scopes[3], "leader completeness"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			x := explore(c.scope, c.plant, 1_000_000)
-			if x.failure == nil || !strings.HasPrefix(x.failure.Error(), c.rule) {
-				t.Fatalf("%d states, found %v, not that %s is broken", len(x.visits), x.failure, c.rule)
+			x := explore(c.scope, c.planted, 1_000_000)
+			if x.failure == nil || !strings.HasPrefix(x.failure.Error(), c.invariant) {
+				t.Fatalf("%d states, found %v, not that %s is broken", len(x.visits), x.failure, c.invariant)
 			}
 			t.Logf("%d states: %v, after\n%s", len(x.visits), x.failure, x.path())
 		})
@@ -175,28 +175,28 @@ func TestSearchFindsPlantedBugs(t *testing.T) {
 // The table keeps one state for all the histories that lead to it. This test
 // takes random paths with servers that have their full history. After each
 // event it compares them with the states in the table.
-func TestMergedStatesBehaveAlike(t *testing.T) {
+func TestMergedStatesAreEquivalent(t *testing.T) {
 	for _, s := range scopes {
-		x := &explorer{scope: s, servers: newServers(s, bug{}), seen: map[state]struct{}{}}
-		first := x.servers.first()
+		x := &explorer{scope: s, servers: newStateTable(s, bug{}), seen: map[state]struct{}{}}
+		first := x.servers.initialState()
 		for seed := range testdepth.Pick[uint64](1, 5, 30) {
 			rnd := rand.New(rand.NewPCG(seed, 1))
-			at, live := first, [3]*actor{}
+			current, live := first, [3]*actor{}
 			for i := range live {
-				live[i] = x.servers.begin(i)
+				live[i] = x.servers.startActor(i)
 			}
 			for range 60 {
-				x.visits, x.seen = []visit{{state: at}}, map[state]struct{}{at: {}}
+				x.visits, x.seen = []visit{{state: current}}, map[state]struct{}{current: {}}
 				x.expand(0)
 				v := x.visits[rnd.IntN(len(x.visits))]
-				if v.state == at {
+				if v.state == current {
 					continue
 				}
-				x.servers.handle(live[v.who], v.by)
-				at = v.state
-				for i, n := range at {
-					if have, want := live[i].fingerprint(), x.servers.replay(n).fingerprint(); have != want {
-						t.Fatalf("%s, seed %d: after %v the server is\n%s\nin the table\n%s", s.name, seed, v, have, want)
+				x.servers.handle(live[v.server], v.via)
+				current = v.state
+				for i, n := range current {
+					if got, want := live[i].fingerprint(), x.servers.replay(n).fingerprint(); got != want {
+						t.Fatalf("%s, seed %d: after %v the server is\n%s\nin the table\n%s", s.name, seed, v, got, want)
 					}
 				}
 			}
@@ -207,12 +207,12 @@ func TestMergedStatesBehaveAlike(t *testing.T) {
 // TestIgnoredFieldsExist fails if ignoredFields names a field that does not
 // exist.
 func TestIgnoredFieldsExist(t *testing.T) {
-	a := newActor("n1", fresh[0], false, bug{})
+	a := newActor("n1", freshDisks[0], false, bug{})
 	a.handle(timeout, Message{})
 	a.handle(0, Message{From: "n2", To: "n1", Cluster: 1, Term: 2, Body: VoteResponse{Granted: true}})
-	out := a.fingerprintOf().skipped
+	skipped := a.runFingerprinter().skipped
 	for name := range ignoredFields {
-		if !out[name] {
+		if !skipped[name] {
 			t.Errorf("%s is left out of the form of a state, and there is no such field", name)
 		}
 	}

@@ -9,11 +9,11 @@ import (
 
 // fingerprint returns the same text for two states of a server exactly if they
 // differ in nothing but ignoredFields.
-func (a *actor) fingerprint() string { return a.fingerprintOf().text.String() }
+func (a *actor) fingerprint() string { return a.runFingerprinter().text.String() }
 
-func (a *actor) fingerprintOf() *fingerprinter {
+func (a *actor) runFingerprinter() *fingerprinter {
 	f := &fingerprinter{durable: a.raft.disk.durable, skipped: map[string]bool{}}
-	for _, part := range []any{a.raft, a.disk, a.writes, a.history, a.led, a.counts} {
+	for _, part := range []any{a.raft, a.disk, a.writes, a.history, a.ledTerms, a.counts} {
 		f.write(reflect.ValueOf(part))
 	}
 	return f
@@ -66,7 +66,7 @@ func (f *fingerprinter) write(v reflect.Value) {
 		f.text.WriteByte('{')
 		for i := range v.NumField() {
 			name := v.Type().Name() + "." + v.Type().Field(i).Name
-			if _, out := ignoredFields[name]; out {
+			if _, ignored := ignoredFields[name]; ignored {
 				f.skipped[name] = true
 				continue
 			}

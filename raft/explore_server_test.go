@@ -14,40 +14,40 @@ import (
 type event int32
 
 const (
-	writeDone event = -1 - iota // the server's oldest write becomes durable
-	timeout                     // its election timer fires
-	heartbeat                   // its heartbeat timer fires
-	proposal                    // a client gives it a command
-	restart                     // it crashes and starts again
-	forgetOld                   // nothing happens; see explorer.settle
+	writeDone     event = -1 - iota // the server's oldest write becomes durable
+	timeout                         // its election timer fires
+	heartbeat                       // its heartbeat timer fires
+	proposal                        // a client gives it a command
+	restart                         // it crashes and starts again
+	pruneMessages                   // nothing happens; see explorer.settle
 )
 
 // label describes an event below 0.
-func (h event) label() string {
-	return [...]string{"its write is durable", "times out", "beats", "is given a command", "crashes and restarts", "settles"}[-1-h]
+func (ev event) label() string {
+	return [...]string{"its write is durable", "times out", "beats", "is given a command", "crashes and restarts", "settles"}[-1-ev]
 }
 
 // actor is a server in the search, with the part of its history that the rules
 // need. A crash does not change that part.
 type actor struct {
 	*member
-	bug     bug
-	sent    []Message // after the last event
-	history []applied // every entry that it ever applied
-	led     []Term    // every term that it ever led
-	counts  counts
-	broken  error // the first rule that this server alone broke, or nil
+	bug       bug
+	sent      []Message      // after the last event
+	history   []appliedEntry // every entry that it ever applied
+	ledTerms  []Term         // every term that it ever led
+	counts    counts
+	violation error // the first rule that this server alone broke, or nil
 }
 
 // counts are the numbers of events that a scope limits.
-type counts struct{ Beats, Commands, Crashes int }
+type counts struct{ Heartbeats, Commands, Crashes int }
 
-// applied is an entry and the server's term when it applied the entry. A leader
+// appliedEntry is an entry and the server's term when it applied the entry. A leader
 // applies an entry as soon as it is committed, so its term is that of the
 // commitment.
-type applied struct {
+type appliedEntry struct {
 	entry Entry
-	in    Term
+	term  Term
 }
 
 // newActor returns a server that has started with the disk. Its clock moves
@@ -57,13 +57,13 @@ type applied struct {
 func newActor(id NodeID, disk Stored, slow bool, p bug) *actor {
 	cfg := Config{DisablePreVote: true, DisableCheckQuorum: true, MaxAppendBytes: 1}
 	a := &actor{member: newMember(id, cfg), bug: p}
-	a.disk, a.slow = disk, slow
-	a.state = encodeState([]Entry{{Index: disk.Snapshot.Index, Term: disk.Snapshot.Term}})
+	a.disk, a.slowDisk = disk, slow
+	a.snapshotData = encodeState([]Entry{{Index: disk.Snapshot.Index, Term: disk.Snapshot.Term}})
 	a.restart()
 	return a
 }
 
-func (a *actor) now() time.Duration { return time.Duration(a.counts.Beats) }
+func (a *actor) now() time.Duration { return time.Duration(a.counts.Heartbeats) }
 
 func (a *actor) restart() {
 	if err := a.start(a.now(), 1); err != nil {
@@ -72,35 +72,35 @@ func (a *actor) restart() {
 }
 
 // handle gives the server an event and carries out the effects.
-func (a *actor) handle(h event, m Message) {
+func (a *actor) handle(ev event, m Message) {
 	a.sent = nil
-	entries, led := a.raft.log.entries, a.leads()
-	a.apply(h, m)
+	entries, termBefore := a.raft.log.entries, a.leaderTerm()
+	a.deliver(ev, m)
 	a.bug.changeServer(a.raft)
-	a.carryOut()
-	for !a.slow && len(a.writes) > 0 {
+	a.applyEffects()
+	for !a.slowDisk && len(a.writes) > 0 {
 		a.persist(a.now())
-		a.carryOut()
+		a.applyEffects()
 	}
-	switch leads := a.leads(); {
-	case leads > 0 && leads == led:
-		a.noteBroken(appendOnly(a.id, entries, a.raft.log.entries))
-	case leads > 0:
-		a.led = append(a.led, leads)
+	switch termAfter := a.leaderTerm(); {
+	case termAfter > 0 && termAfter == termBefore:
+		a.recordViolation(appendOnly(a.id, entries, a.raft.log.entries))
+	case termAfter > 0:
+		a.ledTerms = append(a.ledTerms, termAfter)
 	}
-	a.noteBroken(a.raft.Check())
+	a.recordViolation(a.raft.Check())
 }
 
-func (a *actor) apply(h event, m Message) {
-	switch h {
+func (a *actor) deliver(ev event, m Message) {
+	switch ev {
 	case writeDone:
 		a.persist(a.now())
 	case timeout:
-		a.raft.election.due = a.now()
+		a.raft.election.deadline = a.now()
 		a.raft.Tick(a.now())
 	case heartbeat:
-		a.counts.Beats++
-		a.raft.lead.heartbeat = a.now()
+		a.counts.Heartbeats++
+		a.raft.lead.nextHeartbeat = a.now()
 		a.raft.Tick(a.now())
 	case proposal:
 		a.counts.Commands++
@@ -112,45 +112,45 @@ func (a *actor) apply(h event, m Message) {
 		a.crash()
 		a.bug.changeDisk(&a.disk)
 		a.restart()
-	case forgetOld:
+	case pruneMessages:
 	default:
 		a.raft.Receive(a.now(), a.bug.changeMessage(a.raft, m))
 	}
 }
 
-// possible returns the events below 0 that can come next. No server campaigns
+// enabledEvents returns the events below 0 that can come next. No server campaigns
 // for a term after last.
-func (a *actor) possible(last Term) []event {
-	can := []event{restart}
+func (a *actor) enabledEvents(lastTerm Term) []event {
+	events := []event{restart}
 	if len(a.writes) > 0 {
-		can = append(can, writeDone)
+		events = append(events, writeDone)
 	}
 	switch {
 	case a.busy():
-	case a.leads() > 0:
-		can = append(can, heartbeat, proposal)
-	case a.raft.Term() < last:
-		can = append(can, timeout)
+	case a.leaderTerm() > 0:
+		events = append(events, heartbeat, proposal)
+	case a.raft.Term() < lastTerm:
+		events = append(events, timeout)
 	}
-	return can
+	return events
 }
 
 // busy reports whether the server waits for its disk. A leader never does,
 // because it writes at the same time as its followers (thesis 10.2.1).
-func (a *actor) busy() bool { return len(a.writes) > 0 && a.leads() == 0 }
+func (a *actor) busy() bool { return len(a.writes) > 0 && a.leaderTerm() == 0 }
 
-// carryOut carries out the effects as a driver does. The writes wait for persist.
-func (a *actor) carryOut() {
+// applyEffects carries out the effects as a driver does. The writes wait for persist.
+func (a *actor) applyEffects() {
 	for a.raft.HasEffects() {
 		e := a.drain(a.now())
 		a.sent = append(a.sent, e.Messages...)
 		for _, c := range e.Committed {
 			i := int(c.Index - a.disk.Snapshot.Index - 1)
 			if i < len(a.history) {
-				a.noteBroken(checkSameEntry(a.id, a.history[i].entry, a.id, c))
+				a.recordViolation(checkSameEntry(a.id, a.history[i].entry, a.id, c))
 				continue
 			}
-			a.history = append(a.history, applied{entry: c, in: a.raft.Term()})
+			a.history = append(a.history, appliedEntry{entry: c, term: a.raft.Term()})
 		}
 		if e.Write != nil && a.bug.persistsEarly {
 			a.raft.Persisted(a.now(), e.Write.ID)
@@ -158,10 +158,10 @@ func (a *actor) carryOut() {
 	}
 }
 
-func (a *actor) noteBroken(err error) { a.broken = cmp.Or(a.broken, err) }
+func (a *actor) recordViolation(err error) { a.violation = cmp.Or(a.violation, err) }
 
-// leads returns the term that the server leads, or 0.
-func (a *actor) leads() Term {
+// leaderTerm returns the term that the server leads, or 0.
+func (a *actor) leaderTerm() Term {
 	if a.raft.Role() != Leader {
 		return 0
 	}

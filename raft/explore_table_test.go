@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// servers holds every state that a single server has reached, and every message
+// stateTable holds every state that a single server has reached, and every message
 // that was sent.
-type servers struct {
+type stateTable struct {
 	scope         scope
 	bug           bug
 	table         []serverState
@@ -18,120 +18,120 @@ type servers struct {
 
 // serverState is a state of one server.
 type serverState struct {
-	from int32           // the state that first led to it, or -1
-	by   event           // the event that led to it; in a first state, the server's number
-	next map[event]int32 // the next state after each event that was tried
+	parent int32           // the state that first led to it, or -1
+	via    event           // the event that led to it; in a first state, the server's number
+	next   map[event]int32 // the next state after each event that was tried
 
-	possible []event // the events below 0 that can come next
-	busy     bool    // it waits for its disk, and gets no messages
-	sent     []event // every message that it ever sent, sorted
-	term     Term    // durable
-	counts   counts
-	view     view
-	broken   error // the rule that this server alone broke, or nil
+	enabled   []event // the events below 0 that can come next
+	busy      bool    // it waits for its disk, and gets no messages
+	sent      []event // every message that it ever sent, sorted
+	term      Term    // durable
+	counts    counts
+	view      view
+	violation error // the rule that this server alone broke, or nil
 }
 
-func newServers(s scope, p bug) *servers {
-	return &servers{scope: s, bug: p, byFingerprint: map[string]int32{}, byBytes: map[string]event{}}
+func newStateTable(s scope, p bug) *stateTable {
+	return &stateTable{scope: s, bug: p, byFingerprint: map[string]int32{}, byBytes: map[string]event{}}
 }
 
-func (t *servers) at(n int32) *serverState { return &t.table[n] }
+func (t *stateTable) at(n int32) *serverState { return &t.table[n] }
 
-// first returns the state in which the search begins.
-func (t *servers) first() state {
+// initialState returns the state in which the search begins.
+func (t *stateTable) initialState() state {
 	var s state
-	for i := range trioIDs {
-		s[i] = t.number(t.begin(i), serverState{from: -1, by: event(i)})
+	for i := range serverIDs {
+		s[i] = t.internState(t.startActor(i), serverState{parent: -1, via: event(i)})
 	}
 	return s
 }
 
-func (t *servers) begin(i int) *actor {
-	return newActor(trioIDs[i], t.scope.disks[i], t.scope.slow, t.bug)
+func (t *stateTable) startActor(i int) *actor {
+	return newActor(serverIDs[i], t.scope.disks[i], t.scope.slowDisks, t.bug)
 }
 
-// after returns the state that the event h leads to from state n.
-func (t *servers) after(n int32, h event) int32 {
-	next, ok := t.table[n].next[h]
+// successor returns the state that the event h leads to from state n.
+func (t *stateTable) successor(n int32, ev event) int32 {
+	next, ok := t.table[n].next[ev]
 	if ok {
 		return next
 	}
 	a := t.replay(n)
-	t.handle(a, h)
-	said := t.table[n].sent
-	if h == forgetOld {
-		said = t.stillRelevant(said)
+	t.handle(a, ev)
+	sent := t.table[n].sent
+	if ev == pruneMessages {
+		sent = t.stillRelevant(sent)
 	}
 	for _, m := range a.sent {
-		said = insert(said, t.message(m))
+		sent = insert(sent, t.internMessage(m))
 	}
-	next = t.number(a, serverState{from: n, by: h, sent: said})
-	t.table[n].next[h] = next
+	next = t.internState(a, serverState{parent: n, via: ev, sent: sent})
+	t.table[n].next[ev] = next
 	return next
 }
 
 // replay returns a server in state n. It replays the events that first led there.
-func (t *servers) replay(n int32) *actor {
+func (t *stateTable) replay(n int32) *actor {
 	s := t.table[n]
-	if s.from < 0 {
-		return t.begin(int(s.by))
+	if s.parent < 0 {
+		return t.startActor(int(s.via))
 	}
-	a := t.replay(s.from)
-	t.handle(a, s.by)
+	a := t.replay(s.parent)
+	t.handle(a, s.via)
 	return a
 }
 
-func (t *servers) handle(a *actor, h event) {
+func (t *stateTable) handle(a *actor, ev event) {
 	var m Message
-	if h >= 0 {
-		m = t.messages[h]
+	if ev >= 0 {
+		m = t.messages[ev]
 	}
-	a.handle(h, m)
+	a.handle(ev, m)
 }
 
-// number returns the number of the server's state. A state that was not reached
+// internState returns the number of the server's state. A state that was not reached
 // before gets a new number.
-func (t *servers) number(a *actor, s serverState) int32 {
-	form := fmt.Sprint(a.id, a.fingerprint(), s.sent)
-	if n, ok := t.byFingerprint[form]; ok {
+func (t *stateTable) internState(a *actor, s serverState) int32 {
+	key := fmt.Sprint(a.id, a.fingerprint(), s.sent)
+	if n, ok := t.byFingerprint[key]; ok {
 		return n
 	}
 	n := int32(len(t.table))
-	t.byFingerprint[form] = n
+	t.byFingerprint[key] = n
 	s.next = map[event]int32{}
-	s.possible, s.busy = a.possible(t.scope.last), a.busy()
-	s.term, s.counts, s.view, s.broken = a.disk.Hard.Term, a.counts, a.view(), a.broken
+	s.enabled, s.busy = a.enabledEvents(t.scope.lastTerm), a.busy()
+	s.term, s.counts, s.view, s.violation = a.disk.Hard.Term, a.counts, a.view(), a.violation
 	t.table = append(t.table, s)
 	return n
 }
 
-// message returns the number of a message.
-func (t *servers) message(m Message) event {
+// internMessage returns the number of a message.
+func (t *stateTable) internMessage(m Message) event {
 	key := string(AppendMessage(nil, m))
-	h, ok := t.byBytes[key]
+	ev, ok := t.byBytes[key]
 	if !ok {
-		h = event(len(t.messages))
-		t.byBytes[key] = h
+		ev = event(len(t.messages))
+		t.byBytes[key] = ev
 		t.messages = append(t.messages, m)
 	}
-	return h
+	return ev
 }
 
 // stillRelevant returns the messages that can have an effect on a server in the
 // last term.
-func (t *servers) stillRelevant(said []event) []event {
-	return slices.DeleteFunc(slices.Clone(said), func(h event) bool {
-		m := t.messages[h]
+func (t *stateTable) stillRelevant(sent []event) []event {
+	return slices.DeleteFunc(slices.Clone(sent), func(ev event) bool {
+		m := t.messages[ev]
 		_, stale := m.Body.(StaleTerm)
-		return stale || m.Term < t.scope.last
+		return stale || m.Term < t.scope.lastTerm
 	})
 }
 
 // insert returns a copy of the sorted set that contains h.
-func insert(set []event, h event) []event {
-	i, found := slices.BinarySearch(set, h)
+func insert(set []event, ev event) []event {
+	i, found := slices.BinarySearch(set, ev)
 	if found {
 		return set
 	}
-	return slices.Insert(slices.Clone(set), i, h)
+	return slices.Insert(slices.Clone(set), i, ev)
 }

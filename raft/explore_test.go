@@ -29,16 +29,16 @@ import (
 // first led to each state. To try another event in a state, it replays the
 // events up to there.
 
-// trioIDs are the servers of a search, in the order of their numbers in a state.
-var trioIDs = [3]NodeID{"n1", "n2", "n3"}
+// serverIDs are the servers of a search, in the order of their numbers in a state.
+var serverIDs = [3]NodeID{"n1", "n2", "n3"}
 
 // scope says where a search begins, and its limits.
 type scope struct {
-	name  string
-	disks [3]Stored
-	last  Term   // no server campaigns for a later term
-	slow  bool   // writes take time: a crash may come before they are durable
-	limit counts // of all three servers together
+	name      string
+	disks     [3]Stored
+	lastTerm  Term   // no server campaigns for a later term
+	slowDisks bool   // writes take time: a crash may come before they are durable
+	limit     counts // of all three servers together
 }
 
 // state is a state of the cluster: the numbers of its servers' states.
@@ -46,16 +46,16 @@ type state [3]int32
 
 // visit is a state of the cluster and the event that first led to it.
 type visit struct {
-	state state
-	from  int32 // the visit before
-	who   int8
-	by    event
+	state  state
+	parent int32 // the visit before
+	server int8
+	via    event
 }
 
 // explorer searches breadth first, so it finds a shortest path to a failure.
 type explorer struct {
 	scope   scope
-	servers *servers
+	servers *stateTable
 	visits  []visit
 	seen    map[state]struct{}
 	depth   int   // the number of events up to the furthest state
@@ -65,11 +65,11 @@ type explorer struct {
 // explore searches until a state breaks a rule, there are no more states, or it
 // has found as many as limit.
 func explore(s scope, p bug, limit int) *explorer {
-	x := &explorer{scope: s, servers: newServers(s, p), seen: map[state]struct{}{}}
-	x.visit(x.servers.first(), -1, 0, 0)
-	for done, level := 0, 1; done < len(x.visits) && len(x.visits) < limit && x.failure == nil; done++ {
-		if done == level {
-			x.depth, level = x.depth+1, len(x.visits)
+	x := &explorer{scope: s, servers: newStateTable(s, p), seen: map[state]struct{}{}}
+	x.visit(x.servers.initialState(), -1, 0, 0)
+	for done, levelEnd := 0, 1; done < len(x.visits) && len(x.visits) < limit && x.failure == nil; done++ {
+		if done == levelEnd {
+			x.depth, levelEnd = x.depth+1, len(x.visits)
 		}
 		x.expand(int32(done))
 	}
@@ -80,34 +80,34 @@ func explore(s scope, p bug, limit int) *explorer {
 func (x *explorer) expand(from int32) {
 	s := x.visits[from].state
 	for i, n := range s {
-		for _, h := range x.servers.at(n).possible {
-			if x.within(s, h) {
-				x.step(from, i, h)
+		for _, ev := range x.servers.at(n).enabled {
+			if x.withinLimits(s, ev) {
+				x.step(from, i, ev)
 			}
 		}
 		if x.servers.at(n).busy {
 			continue
 		}
 		for j := range s {
-			for _, h := range x.servers.at(s[j]).sent {
-				if x.servers.messages[h].To == trioIDs[i] {
-					x.step(from, i, h)
+			for _, ev := range x.servers.at(s[j]).sent {
+				if x.servers.messages[ev].To == serverIDs[i] {
+					x.step(from, i, ev)
 				}
 			}
 		}
 	}
 }
 
-// within reports whether the limits of the search allow the event.
-func (x *explorer) within(s state, h event) bool {
+// withinLimits reports whether the limits of the search allow the event.
+func (x *explorer) withinLimits(s state, ev event) bool {
 	var n counts
 	for _, i := range s {
 		c := x.servers.at(i).counts
-		n.Beats, n.Commands, n.Crashes = n.Beats+c.Beats, n.Commands+c.Commands, n.Crashes+c.Crashes
+		n.Heartbeats, n.Commands, n.Crashes = n.Heartbeats+c.Heartbeats, n.Commands+c.Commands, n.Crashes+c.Crashes
 	}
-	switch l := x.scope.limit; h {
+	switch l := x.scope.limit; ev {
 	case heartbeat:
-		return n.Beats < l.Beats
+		return n.Heartbeats < l.Heartbeats
 	case proposal:
 		return n.Commands < l.Commands
 	case restart:
@@ -117,42 +117,42 @@ func (x *explorer) within(s state, h event) bool {
 }
 
 // step gives server i an event in a visited state.
-func (x *explorer) step(from int32, i int, h event) {
+func (x *explorer) step(from int32, i int, ev event) {
 	s := x.visits[from].state
-	next := x.servers.after(s[i], h)
+	next := x.servers.successor(s[i], ev)
 	if next == s[i] || x.failure != nil {
 		return
 	}
 	s[i] = next
-	x.visit(x.settle(s), from, i, h)
+	x.visit(x.normalize(s), from, i, ev)
 }
 
-// settle removes the messages that can no longer have an effect. Once the last
+// normalize removes the messages that can no longer have an effect. Once the last
 // term is durable on all servers, they ignore messages of earlier terms.
-func (x *explorer) settle(s state) state {
+func (x *explorer) normalize(s state) state {
 	for _, n := range s {
-		if x.servers.at(n).term < x.scope.last {
+		if x.servers.at(n).term < x.scope.lastTerm {
 			return s
 		}
 	}
 	for i, n := range s {
-		s[i] = x.servers.after(n, forgetOld)
+		s[i] = x.servers.successor(n, pruneMessages)
 	}
 	return s
 }
 
 // visit records a state, unless it was visited before, and checks the rules.
-func (x *explorer) visit(s state, from int32, who int, by event) {
+func (x *explorer) visit(s state, from int32, server int, via event) {
 	if _, ok := x.seen[s]; ok {
 		return
 	}
 	x.seen[s] = struct{}{}
-	x.visits = append(x.visits, visit{s, from, int8(who), by})
-	changed := x.servers.at(s[who])
-	x.failure = changed.broken
+	x.visits = append(x.visits, visit{s, from, int8(server), via})
+	changed := x.servers.at(s[server])
+	x.failure = changed.violation
 	for i, n := range s {
-		if i != who && x.failure == nil {
-			x.failure = brokenRule(&changed.view, &x.servers.at(n).view)
+		if i != server && x.failure == nil {
+			x.failure = checkInvariants(&changed.view, &x.servers.at(n).view)
 		}
 	}
 }
@@ -160,11 +160,11 @@ func (x *explorer) visit(s state, from int32, who int, by event) {
 // path lists the events that led to the last visited state.
 func (x *explorer) path() string {
 	var lines []string
-	for v := x.visits[len(x.visits)-1]; v.from >= 0; v = x.visits[v.from] {
-		if v.by >= 0 {
-			lines = append(lines, x.servers.messages[v.by].String())
+	for v := x.visits[len(x.visits)-1]; v.parent >= 0; v = x.visits[v.parent] {
+		if v.via >= 0 {
+			lines = append(lines, x.servers.messages[v.via].String())
 		} else {
-			lines = append(lines, fmt.Sprintf("%s %s", trioIDs[v.who], v.by.label()))
+			lines = append(lines, fmt.Sprintf("%s %s", serverIDs[v.server], v.via.label()))
 		}
 	}
 	slices.Reverse(lines)

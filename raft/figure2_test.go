@@ -12,7 +12,7 @@ import (
 // The tests in this file are the rules of raft figure 2, in the order and the
 // words of the paper.
 
-func expect(t *testing.T, got []Message, want ...Body) {
+func expectMessages(t *testing.T, got []Message, want ...Body) {
 	t.Helper()
 	var bodies []Body
 	for _, m := range got {
@@ -27,7 +27,7 @@ func expect(t *testing.T, got []Message, want ...Body) {
 func TestRequestVoteReplyFalseIfTermIsLessThanCurrentTerm(t *testing.T) {
 	c := newCore(t, nil, 1, 2)
 	got := c.deliver("n2", 1, VoteRequest{LastIndex: 9, LastTerm: 1})
-	expect(t, got, StaleTerm{})
+	expectMessages(t, got, StaleTerm{})
 	if got[0].Term != 2 || c.hard.Vote != "" {
 		t.Errorf("answered in term %d, voted for %q", got[0].Term, c.hard.Vote)
 	}
@@ -53,7 +53,7 @@ func TestRequestVoteGrantVoteIfVotedForIsNullOrCandidateAndLogUpToDate(t *testin
 		c := newCore(t, func(_ *Config, st *Stored) { st.Hard.Term, st.Hard.Vote = 5, tc.vote }, 1, 2, 2)
 		got := c.deliver("n2", 5, VoteRequest{LastIndex: tc.lastIndex, LastTerm: tc.lastTerm})
 		t.Logf("%+v", tc)
-		expect(t, got, VoteResponse{Granted: tc.want})
+		expectMessages(t, got, VoteResponse{Granted: tc.want})
 	}
 }
 
@@ -61,7 +61,7 @@ func TestRequestVoteGrantVoteIfVotedForIsNullOrCandidateAndLogUpToDate(t *testin
 func TestAppendEntriesReplyFalseIfTermIsLessThanCurrentTerm(t *testing.T) {
 	c := newCore(t, nil, 1, 2)
 	for _, b := range []Body{AppendRequest{PrevIndex: 2, PrevTerm: 2, Entries: entries(3, 1)}, Heartbeat{Commit: 2}, SnapshotPart{}} {
-		expect(t, c.deliver("n2", 1, b), StaleTerm{})
+		expectMessages(t, c.deliver("n2", 1, b), StaleTerm{})
 	}
 	if c.Leader() != "" || c.LastIndex() != 2 || c.Committed() != 0 {
 		t.Errorf("it follows a leader of the past:\n%v", c.Status())
@@ -83,7 +83,7 @@ func TestAppendEntriesReplyFalseIfLogDoesNotContainAnEntryAtPrevLogIndexWhoseTer
 	} {
 		c := newCore(t, nil, 1, 1, 2, 2)
 		t.Logf("%+v", tc)
-		expect(t, c.deliver("n2", 4, AppendRequest{PrevIndex: tc.prev, PrevTerm: tc.prevTerm}), tc.want)
+		expectMessages(t, c.deliver("n2", 4, AppendRequest{PrevIndex: tc.prev, PrevTerm: tc.prevTerm}), tc.want)
 		if want := []Term{1, 1, 2, 2}; !slices.Equal(c.terms(), want) {
 			t.Errorf("log %v, want %v", c.terms(), want)
 		}
@@ -107,7 +107,7 @@ func TestAppendEntriesDeleteAConflictingEntryAndAllThatFollowItAndAppendNewOnes(
 		c := newCore(t, nil, 1, 1, 2, 2)
 		t.Logf("%+v", tc)
 		got := c.deliver("n2", 4, AppendRequest{PrevIndex: tc.prev, PrevTerm: tc.prevTerm, Entries: entries(tc.prev+1, tc.new...)})
-		expect(t, got, AppendAccept{Match: tc.prev + Index(len(tc.new))})
+		expectMessages(t, got, AppendAccept{Match: tc.prev + Index(len(tc.new))})
 		if !slices.Equal(c.terms(), tc.want) {
 			t.Errorf("log %v, want %v", c.terms(), tc.want)
 		}
@@ -139,7 +139,7 @@ func TestAppendEntriesSetCommitIndexToTheLesserOfLeaderCommitAndIndexOfLastNewEn
 // Rules for all servers 2. A pre-vote and its answer do not count, because no
 // server is in their term yet (thesis 9.6).
 func TestAllServersIfRPCContainsANewerTermConvertToFollower(t *testing.T) {
-	for _, m := range messages() {
+	for _, m := range sampleMessages() {
 		for _, role := range []Role{Follower, Candidate, Leader} {
 			c := newCore(t, nil, 1)
 			switch role {
@@ -187,7 +187,7 @@ func TestFollowersIfElectionTimeoutElapsesConvertToCandidate(t *testing.T) {
 
 // The other half of that rule: "without receiving AppendEntries RPC from
 // current leader or granting vote to candidate".
-func TestFollowersStayWhileTheyHearFromALeaderOrGrantAVote(t *testing.T) {
+func TestFollowersResetTimerOnLeaderContactOrGrantedVote(t *testing.T) {
 	for _, b := range []Body{AppendRequest{}, Heartbeat{}, SnapshotPart{Meta: SnapshotMeta{Index: 9, Term: 1}}, VoteRequest{LastIndex: 1, LastTerm: 1}} {
 		c := newCore(t, nil, 1)
 		before := c.Deadline()
@@ -210,7 +210,7 @@ func TestCandidatesIncrementTermVoteForSelfResetTimerAndSendRequestVoteToAll(t *
 	c := newCore(t, nil, 1, 2)
 	got := c.timeOut()
 	want := VoteRequest{LastIndex: 2, LastTerm: 2}
-	expect(t, got, want, want)
+	expectMessages(t, got, want, want)
 	if c.hard.Vote != "n1" || c.Term() != 3 {
 		t.Errorf("voted for %q in term %d", c.hard.Vote, c.Term())
 	}
@@ -222,10 +222,10 @@ func TestCandidatesIncrementTermVoteForSelfResetTimerAndSendRequestVoteToAll(t *
 // Rules for candidates 2.
 func TestCandidatesIfVotesFromMajorityBecomeLeader(t *testing.T) {
 	for _, tc := range []struct {
-		name string
-		yes  []NodeID
-		no   []NodeID
-		want Role
+		name     string
+		granted  []NodeID
+		rejected []NodeID
+		want     Role
 	}{
 		{"its own vote", nil, nil, Candidate},
 		{"one more", []NodeID{"n2"}, nil, Leader},
@@ -236,10 +236,10 @@ func TestCandidatesIfVotesFromMajorityBecomeLeader(t *testing.T) {
 	} {
 		c := newCore(t, nil, 1)
 		c.timeOut()
-		for _, id := range tc.no {
+		for _, id := range tc.rejected {
 			c.deliver(id, 2, VoteResponse{})
 		}
-		for _, id := range tc.yes {
+		for _, id := range tc.granted {
 			c.deliver(id, 2, VoteResponse{Granted: true})
 		}
 		if c.Role() != tc.want {
@@ -264,24 +264,24 @@ func TestCandidatesFollowANewLeaderOrTimeOutAgain(t *testing.T) {
 
 // Rules for leaders 1: "upon election: send initial empty AppendEntries RPCs to
 // each server; repeat during idle periods".
-func TestLeadersSendAtOnceAndDuringIdlePeriods(t *testing.T) {
+func TestLeadersSendUponElectionAndDuringIdlePeriods(t *testing.T) {
 	c := newCore(t, nil, 1)
 	c.timeOut()
 	got := c.deliver("n2", 2, VoteResponse{Granted: true})
 	want := AppendRequest{PrevIndex: 1, PrevTerm: 1, Entries: []Entry{{Index: 2, Term: 2, Kind: EntryNoop}}}
-	expect(t, got, want, want)
+	expectMessages(t, got, want, want)
 	for round := range uint64(3) {
 		c.now = c.Deadline()
 		c.Tick(c.now)
 		beat := Heartbeat{Round: round + 1, SentAt: c.now}
-		expect(t, c.flush(), beat, beat)
+		expectMessages(t, c.flush(), beat, beat)
 	}
 }
 
 // Rules for leaders 2: "respond after entry applied to state machine". The
 // caller does that when Effects hands out the entry. This test checks that it
 // does so once a majority has the entry, and only once.
-func TestLeadersHandOutAnEntryOnceAMajorityHasIt(t *testing.T) {
+func TestLeadersDeliverEntryOnceMajorityHasIt(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	first, term, err := c.Propose(c.now, [][]byte{[]byte("a"), []byte("b")})
 	if first != 3 || term != 2 || err != nil {
@@ -322,8 +322,8 @@ func TestElectionTimeoutsAreSpreadOverTheInterval(t *testing.T) {
 	c := newCore(t, nil, 1)
 	var buckets [10]int
 	for range 10000 {
-		c.drawElectionTimeout()
-		wait := c.election.due - c.Raft.now
+		c.resetElectionTimer()
+		wait := c.election.deadline - c.Raft.now
 		buckets[int((wait-100*time.Millisecond)/(10*time.Millisecond))]++
 	}
 	for i, n := range buckets {

@@ -9,8 +9,8 @@ import (
 // it after every step, and the simulator often. It reads the whole log.
 func (r *Raft) Check() error {
 	for _, c := range [...]struct {
-		ok   bool
-		what string
+		ok        bool
+		invariant string
 	}{
 		{(r.role == Leader) == (r.lead != nil), "a server has a leader's state exactly while it leads"},
 		{(r.role == Leader) == (r.leader == r.cfg.ID), "a server names itself as the leader exactly while it leads"},
@@ -18,20 +18,20 @@ func (r *Raft) Check() error {
 		{r.role == Follower || r.hard.Term > 0 || r.role == PreCandidate, "nobody stands for term 0"},
 		{r.hard.Vote == "" || r.hard.Newcomer() || r.hard.Term > 0, "there are no votes in term 0"},
 		{!r.hard.Newcomer() || r.role == Follower, "a newcomer does not stand for election"},
-		{!r.Fenced() && r.diverged == "" || r.role == Follower, "a fenced or stopped server does not campaign"},
+		{!r.Fenced() && r.stopReason == "" || r.role == Follower, "a fenced or stopped server does not campaign"},
 		{r.log.base <= r.snapshot.Index, "only what a snapshot covers is compacted"},
-		{r.snapshot.Index <= r.log.handed, "a snapshot covers only what was applied"},
-		{r.log.handed <= r.log.commit, "only committed entries are applied"},
+		{r.snapshot.Index <= r.log.delivered, "a snapshot covers only what was applied"},
+		{r.log.delivered <= r.log.commit, "only committed entries are applied"},
 		{r.log.commit <= r.log.last(), "only entries of the log are committed"},
 		{r.log.stable <= r.log.last(), "only entries of the log are durable"},
 		{r.log.lastTerm() <= r.hard.Term, "the log has no entry of a later term"},
 		{r.disk.durable <= r.disk.issued, "only writes that were asked for are durable"},
 		{len(r.disk.inFlight) == int(r.disk.issued-r.disk.durable), "each write under way is known"},
 		{slices.Equal(r.members.quorum.voters, r.members.current().quorum().voters), "majorities are those of the newest configuration"},
-		{r.asked.count == 0 || r.leader != "" && r.lead == nil, "only a follower with a leader asks for reads"},
+		{r.forwarded.count == 0 || r.leader != "" && r.lead == nil, "only a follower with a leader asks for reads"},
 	} {
 		if !c.ok {
-			return fmt.Errorf("raft: %s in term %d: broken invariant: %s", r.cfg.ID, r.hard.Term, c.what)
+			return fmt.Errorf("raft: %s in term %d: broken invariant: %s", r.cfg.ID, r.hard.Term, c.invariant)
 		}
 	}
 	if err := r.checkLog(); err != nil {
@@ -74,8 +74,8 @@ func (r *Raft) checkLog() error {
 
 // checkLeader checks what a leader knows about its peers.
 func (r *Raft) checkLeader() error {
-	if size := r.log.sizeAfter(r.lead.settled); size != r.lead.unsettled || r.lead.settled > r.log.commit {
-		return fmt.Errorf("%d bytes behind %d are counted as %d, committed up to %d", size, r.lead.settled, r.lead.unsettled, r.log.commit)
+	if size := r.log.sizeAfter(r.lead.settledIndex); size != r.lead.unsettledBytes || r.lead.settledIndex > r.log.commit {
+		return fmt.Errorf("%d bytes behind %d are counted as %d, committed up to %d", size, r.lead.settledIndex, r.lead.unsettledBytes, r.log.commit)
 	}
 	for _, id := range r.members.current().memberIDs() {
 		if id != r.cfg.ID && r.lead.peer(id) == nil {
@@ -86,14 +86,14 @@ func (r *Raft) checkLeader() error {
 		switch {
 		case p.match >= p.next || p.next > r.log.last()+1:
 			return fmt.Errorf("peer %s: match %d, next %d, last %d", p.id, p.match, p.next, r.log.last())
-		case p.told > r.log.commit:
-			return fmt.Errorf("peer %s was told of commit %d, it is %d", p.id, p.told, r.log.commit)
+		case p.sentCommit > r.log.commit:
+			return fmt.Errorf("peer %s was told of commit %d, it is %d", p.id, p.sentCommit, r.log.commit)
 		case (p.state == sendingSnapshot) != (p.sending != nil):
 			return fmt.Errorf("peer %s: a snapshot is sent exactly in that state", p.id)
-		case p.state != replicating && len(p.window.out) > 0:
+		case p.state != replicating && len(p.window.requests) > 0:
 			return fmt.Errorf("peer %s: a window is open in state %s", p.id, p.state)
-		case len(p.window.out) > r.cfg.MaxInflight:
-			return fmt.Errorf("peer %s: %d requests in flight, at most %d", p.id, len(p.window.out), r.cfg.MaxInflight)
+		case len(p.window.requests) > r.cfg.MaxInflight:
+			return fmt.Errorf("peer %s: %d requests in flight, at most %d", p.id, len(p.window.requests), r.cfg.MaxInflight)
 		}
 	}
 	return nil

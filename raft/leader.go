@@ -10,26 +10,26 @@ import (
 // leadership is what a server knows only while it leads: "volatile state on
 // leaders, reinitialized after election" (raft figure 2).
 type leadership struct {
-	peers     []*progress   // every other member, in the order of the IDs
-	first     Index         // the first entry of this term
-	settled   Index         // entries up to here are committed, and durable here
-	unsettled int           // bytes of the log after settled
-	disk      ownDisk       // whether this leader's disk makes progress
-	round     uint64        // the newest round of heartbeats
-	heartbeat time.Duration // when the next round is due
-	reads     []pendingRead // in order; see read.go
-	transfer  *transfer     // under way, or nil
-	noLease   bool          // a TimeoutNow was sent in this term; see LeaseUntil
-	doubted   time.Duration // heartbeats sent up to then make no lease; see DropLease
-	dirty     bool          // there may be something to send
-	former    bool          // peers may include removed members
+	peers           []*progress   // every other member, in the order of the IDs
+	firstIndex      Index         // the first entry of this term
+	settledIndex    Index         // entries up to here are committed, and durable here
+	unsettledBytes  int           // bytes of the log after settled
+	disk            diskProgress  // whether this leader's disk makes progress
+	round           uint64        // the newest round of heartbeats
+	nextHeartbeat   time.Duration // when the next round is due
+	reads           []pendingRead // in order; see read.go
+	transfer        *transfer     // under way, or nil
+	noLease         bool          // a TimeoutNow was sent in this term; see LeaseUntil
+	leaseDroppedAt  time.Duration // heartbeats sent up to then make no lease; see DropLease
+	dirty           bool          // there may be something to send
+	hasRemovedPeers bool          // peers may include removed members
 }
 
 func newLeadership(r *Raft) *leadership {
-	l := &leadership{first: r.log.last() + 1, settled: min(r.log.commit, r.log.stable), doubted: longAgo}
-	l.settled = max(l.settled, r.log.base)
-	l.unsettled = r.log.sizeAfter(l.settled)
-	l.heartbeat = r.now + r.cfg.HeartbeatInterval
+	l := &leadership{firstIndex: r.log.last() + 1, settledIndex: min(r.log.commit, r.log.stable), leaseDroppedAt: longAgo}
+	l.settledIndex = max(l.settledIndex, r.log.base)
+	l.unsettledBytes = r.log.sizeAfter(l.settledIndex)
+	l.nextHeartbeat = r.now + r.cfg.HeartbeatInterval
 	l.reconfigure(r)
 	return l
 }
@@ -42,20 +42,20 @@ func (l *leadership) reconfigure(r *Raft) {
 		if id == r.cfg.ID || l.peer(id) != nil {
 			continue
 		}
-		p := &progress{id: id, heard: r.now, ackedSince: longAgo, sentAt: r.now}
+		p := &progress{id: id, lastHeard: r.now, ackedSentAt: longAgo, sentAt: r.now}
 		p.probe(r.log.last() + 1)
 		l.peers = append(l.peers, p)
 	}
 	slices.SortFunc(l.peers, func(a, b *progress) int { return cmp.Compare(a.id, b.id) })
-	l.dirty, l.former = true, true
+	l.dirty, l.hasRemovedPeers = true, true
 }
 
-// forgetFormer drops removed members once the change is committed.
-func (l *leadership) forgetFormer(m *membership, commit Index) {
-	if l.former && m.index() <= commit {
+// dropRemovedPeers drops removed members once the change is committed.
+func (l *leadership) dropRemovedPeers(m *membership, commit Index) {
+	if l.hasRemovedPeers && m.index() <= commit {
 		c := m.current()
 		l.peers = slices.DeleteFunc(l.peers, func(p *progress) bool { return !c.Contains(p.id) })
-		l.former = false
+		l.hasRemovedPeers = false
 	}
 }
 
@@ -69,28 +69,28 @@ func (l *leadership) peer(id NodeID) *progress {
 	return nil
 }
 
-// mostAdvanced returns the voter of c that has the longest log, of those that
+// mostUpToDateVoter returns the voter of c that has the longest log, of those that
 // were heard within an election timeout. It returns nil if there is none.
-func (r *Raft) mostAdvanced(c Configuration) *progress {
+func (r *Raft) mostUpToDateVoter(c Configuration) *progress {
 	var best *progress
 	for _, p := range r.lead.peers {
-		answers := r.now-p.heard < r.cfg.ElectionTimeoutMax
-		if answers && contains(c.Voters, p.id) && (best == nil || p.match > best.match) {
+		responsive := r.now-p.lastHeard < r.cfg.ElectionTimeoutMax
+		if responsive && contains(c.Voters, p.id) && (best == nil || p.match > best.match) {
 			best = p
 		}
 	}
 	return best
 }
 
-// ready reports whether an entry of this term is committed. Before that, the
+// committedInTerm reports whether an entry of this term is committed. Before that, the
 // leader does not know which entries of its log are committed (raft 8).
-func (l *leadership) ready(log *log) bool { return log.commit >= l.first }
+func (l *leadership) committedInTerm(log *log) bool { return log.commit >= l.firstIndex }
 
 func (l *leadership) deadline() time.Duration {
 	if l.transfer != nil {
-		return min(l.heartbeat, l.transfer.due)
+		return min(l.nextHeartbeat, l.transfer.deadline)
 	}
-	return l.heartbeat
+	return l.nextHeartbeat
 }
 
 // tickLeader does what is due on a leader.
@@ -100,16 +100,16 @@ func (r *Raft) tickLeader() {
 		r.becomeFollower(r.hard.Term)
 		return
 	}
-	if t := r.lead.transfer; t != nil && r.now >= t.due {
-		r.giveUpTransfer()
+	if t := r.lead.transfer; t != nil && r.now >= t.deadline {
+		r.abortTransfer()
 		if r.role != Leader {
 			return
 		}
 	}
-	if r.now >= r.lead.heartbeat {
-		r.watchDisk()
-		r.beginRound()
-		r.lead.heartbeat = r.now + r.cfg.HeartbeatInterval
+	if r.now >= r.lead.nextHeartbeat {
+		r.checkDiskStall()
+		r.broadcastHeartbeat()
+		r.lead.nextHeartbeat = r.now + r.cfg.HeartbeatInterval
 	}
 }
 
@@ -120,18 +120,18 @@ func (r *Raft) hasMajority() bool {
 	if r.cfg.DisableCheckQuorum {
 		return true
 	}
-	heard := reached(r.members.quorum, longAgo, func(id NodeID) time.Duration {
+	lastContact := quorumValue(r.members.quorum, longAgo, func(id NodeID) time.Duration {
 		if p := r.lead.peer(id); p != nil {
-			return p.heard
+			return p.lastHeard
 		}
 		return r.now
 	})
-	return heard > longAgo && r.now-heard < r.cfg.ElectionTimeoutMax
+	return lastContact > longAgo && r.now-lastContact < r.cfg.ElectionTimeoutMax
 }
 
-// beginRound sends a round of heartbeats. Reads that wait for no round yet will
+// broadcastHeartbeat sends a round of heartbeats. Reads that wait for no round yet will
 // wait for this one.
-func (r *Raft) beginRound() {
+func (r *Raft) broadcastHeartbeat() {
 	l := r.lead
 	l.round++
 	for _, p := range l.peers {
@@ -146,28 +146,28 @@ func (r *Raft) beginRound() {
 
 // handleHeartbeatAck records that the follower still knew of no newer leader.
 func (r *Raft) handleHeartbeatAck(from NodeID, b HeartbeatAck) {
-	p := r.heardFrom(from)
+	p := r.recordContact(from)
 	if p == nil {
 		return
 	}
-	p.acked = max(p.acked, b.Round)
-	p.ackedSince = max(p.ackedSince, b.SentAt)
-	r.answerReads()
+	p.ackedRound = max(p.ackedRound, b.Round)
+	p.ackedSentAt = max(p.ackedSentAt, b.SentAt)
+	r.finishConfirmedReads()
 	if p.sentAt < b.SentAt {
-		asksAfterHeartbeat.Hit()
+		retriesAfterHeartbeat.Hit()
 		r.retry(p)
 	}
 }
 
-// heardFrom returns the progress of a member that answered, or nil if this
+// recordContact returns the progress of a member that answered, or nil if this
 // server does not lead it.
-func (r *Raft) heardFrom(id NodeID) *progress {
+func (r *Raft) recordContact(id NodeID) *progress {
 	if r.role != Leader {
 		return nil
 	}
 	p := r.lead.peer(id)
 	if p != nil {
-		p.heard = r.now
+		p.lastHeard = r.now
 		r.lead.dirty = true
 	}
 	return p
@@ -182,7 +182,7 @@ func (r *Raft) heardFrom(id NodeID) *progress {
 // The error is ErrNotLeader, ErrTransferring, ErrBusy, or ErrTooLarge for a
 // command above MaxEntryBytes.
 func (r *Raft) Propose(now time.Duration, cmds [][]byte) (Index, Term, error) {
-	r.advance(now)
+	r.advanceClock(now)
 	if r.role != Leader {
 		return 0, 0, ErrNotLeader
 	}
@@ -195,27 +195,27 @@ func (r *Raft) Propose(now time.Duration, cmds [][]byte) (Index, Term, error) {
 	}
 	switch {
 	case r.lead.transfer != nil:
-		refusesProposal.Hit()
+		rejectsProposal.Hit()
 		return 0, 0, ErrTransferring
-	case r.lead.unsettled > 0 && r.lead.unsettled+size > r.cfg.MaxUncommittedBytes:
+	case r.lead.unsettledBytes > 0 && r.lead.unsettledBytes+size > r.cfg.MaxUncommittedBytes:
 		return 0, 0, ErrBusy
 	}
 	first := r.log.last() + 1
 	for _, data := range cmds {
-		r.appendOwn(EntryCommand, data)
+		r.appendAsLeader(EntryCommand, data)
 	}
 	return first, r.hard.Term, nil
 }
 
-// appendOwn appends one entry of this leader's term and returns its index.
-func (r *Raft) appendOwn(kind EntryKind, data []byte) Index {
+// appendAsLeader appends one entry of this leader's term and returns its index.
+func (r *Raft) appendAsLeader(kind EntryKind, data []byte) Index {
 	e := Entry{Index: r.log.last() + 1, Term: r.hard.Term, Kind: kind, Data: data}
-	r.lead.unsettled += e.size()
+	r.lead.unsettledBytes += e.size()
 	r.lead.dirty = true
 	r.log.append(e)
 	r.disk.appended(e.Index)
 	if kind == EntryConfig {
-		r.useConfig(e)
+		r.applyConfig(e)
 	}
 	return e.Index
 }
@@ -225,7 +225,7 @@ func (r *Raft) appendOwn(kind EntryKind, data []byte) Index {
 // an entry from the current term has been committed in this way, then all prior
 // entries are committed indirectly" (raft 5.4.2).
 func (r *Raft) advanceCommit() {
-	index := reached(r.members.quorum, 0, func(id NodeID) Index {
+	index := quorumValue(r.members.quorum, 0, func(id NodeID) Index {
 		if p := r.lead.peer(id); p != nil {
 			return p.match
 		}
@@ -236,22 +236,22 @@ func (r *Raft) advanceCommit() {
 		r.log.commit = index
 		r.lead.dirty = true
 	}
-	r.settle()
+	r.advanceSettled()
 	if advanced {
-		r.configCommitted()
+		r.advanceConfigChange()
 	}
 }
 
-// settle subtracts what is committed and durable from the bytes that Propose
+// advanceSettled subtracts what is committed and durable from the bytes that Propose
 // limits.
-func (r *Raft) settle() {
+func (r *Raft) advanceSettled() {
 	l := r.lead
 	to := min(r.log.commit, r.log.stable)
-	if to <= l.settled {
+	if to <= l.settledIndex {
 		return
 	}
-	for _, e := range r.log.slice(l.settled+1, to) {
-		l.unsettled -= e.size()
+	for _, e := range r.log.slice(l.settledIndex+1, to) {
+		l.unsettledBytes -= e.size()
 	}
-	l.settled = to
+	l.settledIndex = to
 }

@@ -21,12 +21,12 @@ import (
 // majority has it on disk (thesis 10.2.1). Only a snapshot waits for the disk:
 // otherwise the log on disk would have a gap after it.
 type log struct {
-	base     Index
-	baseTerm Term
-	entries  []Entry // entries[i].Index == base+1+i; terms never decrease
-	commit   Index   // entries up to here are committed
-	handed   Index   // entries up to here were handed out, to be applied
-	stable   Index   // entries up to here are durable on this server
+	base      Index
+	baseTerm  Term
+	entries   []Entry // entries[i].Index == base+1+i; terms never decrease
+	commit    Index   // entries up to here are committed
+	delivered Index   // entries up to here were handed out, to be applied
+	stable    Index   // entries up to here are durable on this server
 }
 
 // newLog returns the log of a server that finds s on its disk.
@@ -53,7 +53,7 @@ func newLog(s Stored) (log, error) {
 	if t, ok := l.term(s.Snapshot.Index); s.Snapshot.Index > l.base && (!ok || t != s.Snapshot.Term) {
 		return log{}, fmt.Errorf("raft: start from stored log: entry %d has term %d, the snapshot says %d", s.Snapshot.Index, t, s.Snapshot.Term)
 	}
-	l.commit, l.handed, l.stable = s.Snapshot.Index, s.Snapshot.Index, l.last()
+	l.commit, l.delivered, l.stable = s.Snapshot.Index, s.Snapshot.Index, l.last()
 	return l, nil
 }
 
@@ -81,8 +81,8 @@ func (l *log) term(i Index) (Term, bool) {
 
 // matches reports whether the log has an entry of term t at i.
 func (l *log) matches(i Index, t Term) bool {
-	have, ok := l.term(i)
-	return ok && have == t
+	term, ok := l.term(i)
+	return ok && term == t
 }
 
 // slice returns the entries of the given indexes, both included. They must be in
@@ -120,15 +120,15 @@ func (l *log) sizeAfter(i Index) int {
 	return size
 }
 
-// keepFrom returns the new base for a log that keeps some entries up to index: at
+// compactionBase returns the new base for a log that keeps some entries up to index: at
 // most the given number of entries and of bytes.
-func (l *log) keepFrom(index Index, entries, bytes int) Index {
-	for index > l.base && entries > 0 {
-		bytes -= l.slice(index, index)[0].size()
-		if bytes < 0 {
+func (l *log) compactionBase(index Index, maxEntries, maxBytes int) Index {
+	for index > l.base && maxEntries > 0 {
+		maxBytes -= l.slice(index, index)[0].size()
+		if maxBytes < 0 {
 			break
 		}
-		entries--
+		maxEntries--
 		index--
 	}
 	return index
@@ -165,7 +165,7 @@ func (l *log) compact(to Index) {
 // reset makes the log empty. It goes on after a received snapshot, which is not
 // durable yet.
 func (l *log) reset(index Index, term Term) {
-	*l = log{base: index, baseTerm: term, commit: index, handed: index}
+	*l = log{base: index, baseTerm: term, commit: index, delivered: index}
 }
 
 // firstOfTerm returns the index of the first entry in memory whose term is at
@@ -183,9 +183,9 @@ func (l *log) lastOfTerm(t Term, before Index) (Index, bool) {
 	return last, l.matches(last, t)
 }
 
-// conflict returns the position of the first of the entries that the log does not
+// findConflict returns the position of the first of the entries that the log does not
 // have, or len(entries) if it has them all. The logs must agree before them.
-func (l *log) conflict(entries []Entry) int {
+func (l *log) findConflict(entries []Entry) int {
 	for i, e := range entries {
 		if !l.matches(e.Index, e.Term) {
 			return i
@@ -194,8 +194,8 @@ func (l *log) conflict(entries []Entry) int {
 	return len(entries)
 }
 
-// ready returns the entries that are committed but not handed out yet.
-func (l *log) ready() []Entry { return l.slice(l.handed+1, l.commit) }
+// undelivered returns the entries that are committed but not handed out yet.
+func (l *log) undelivered() []Entry { return l.slice(l.delivered+1, l.commit) }
 
 // reject returns the answer to a leader whose log differs at prev. Its hint lets
 // the leader skip a whole term of this log: "the follower can include the term of

@@ -11,14 +11,14 @@ import (
 // configuration in its log, regardless of whether the entry is committed" (raft
 // 6).
 type membership struct {
-	history     []placedConfig // in the order of the log; the last one is in force
-	provisional Configuration  // in force while history is empty; see Bootstrap
-	quorum      quorum         // of the configuration in force
+	history     []indexedConfig // in the order of the log; the last one is in force
+	provisional Configuration   // in force while history is empty; see Bootstrap
+	quorum      quorum          // of the configuration in force
 }
 
-// placedConfig is a configuration and the index of its entry, or of the
+// indexedConfig is a configuration and the index of its entry, or of the
 // snapshot that holds it.
-type placedConfig struct {
+type indexedConfig struct {
 	index  Index
 	config Configuration
 }
@@ -29,7 +29,7 @@ func newMembership(s SnapshotMeta, entries []Entry) (membership, error) {
 		if err := s.Config.Validate(); err != nil {
 			return m, fmt.Errorf("raft: start from snapshot %d: %w", s.Index, err)
 		}
-		m.place(s.Index, s.Config)
+		m.add(s.Index, s.Config)
 	}
 	for _, e := range entries {
 		if e.Kind != EntryConfig || e.Index <= s.Index {
@@ -39,7 +39,7 @@ func newMembership(s SnapshotMeta, entries []Entry) (membership, error) {
 		if err != nil {
 			return m, fmt.Errorf("raft: start from stored log: entry %d: %w", e.Index, err)
 		}
-		m.place(e.Index, c)
+		m.add(e.Index, c)
 	}
 	return m, nil
 }
@@ -70,7 +70,7 @@ func (m *membership) at(i Index) Configuration {
 	return Configuration{}
 }
 
-// propose puts c in force until the log holds a configuration. The zero
+// setProvisional puts c in force until the log holds a configuration. The zero
 // configuration takes a proposed one back.
 //
 // A founder needs the votes of all. Two servers that see different parts of a
@@ -80,38 +80,38 @@ func (m *membership) at(i Index) Configuration {
 // and its first entry ties it to one cluster for good. The founder also needs
 // all of them to commit its configuration. It forgets that it founded the
 // cluster when it restarts or follows a leader. Majorities then suffice.
-func (m *membership) propose(c Configuration) {
+func (m *membership) setProvisional(c Configuration) {
 	m.provisional = c
 	m.quorum = c.quorum()
-	m.quorum.all = true
+	m.quorum.unanimous = true
 }
 
-// founded ends the founding once the configuration is committed. From then on
+// endBootstrapIfCommitted ends the founding once the configuration is committed. From then on
 // majorities decide.
-func (m *membership) founded(commit Index) {
+func (m *membership) endBootstrapIfCommitted(commit Index) {
 	if i := m.index(); i > 0 && i <= commit {
-		m.quorum.all = false
+		m.quorum.unanimous = false
 	}
 }
 
-// deposed ends the founding because this server follows another leader, whom a
+// endBootstrap ends the founding because this server follows another leader, whom a
 // majority has elected.
-func (m *membership) deposed() {
+func (m *membership) endBootstrap() {
 	if m.index() > 0 {
-		m.quorum.all = false
+		m.quorum.unanimous = false
 	}
 }
 
-// place puts c in force as of index.
-func (m *membership) place(index Index, c Configuration) {
-	m.history = append(m.history, placedConfig{index: index, config: c})
+// add puts c in force as of index.
+func (m *membership) add(index Index, c Configuration) {
+	m.history = append(m.history, indexedConfig{index: index, config: c})
 	m.provisional = Configuration{}
 	m.quorum = c.quorum()
 }
 
 // truncate forgets the configurations from from on.
 func (m *membership) truncate(from Index) {
-	m.history = slices.DeleteFunc(m.history, func(p placedConfig) bool { return p.index >= from })
+	m.history = slices.DeleteFunc(m.history, func(p indexedConfig) bool { return p.index >= from })
 	m.quorum = m.current().quorum()
 }
 
@@ -157,7 +157,7 @@ func (r *Raft) ConfigTerm() Term {
 // committed nothing in its term: without that, two leaders' changes could
 // decide with majorities that do not overlap (Ongaro, raft-dev, 10 July 2015).
 func (r *Raft) ChangeMembers(now time.Duration, target Configuration) (Index, Term, error) {
-	r.advance(now)
+	r.advanceClock(now)
 	err := target.Validate()
 	switch {
 	case r.role != Leader:
@@ -167,10 +167,10 @@ func (r *Raft) ChangeMembers(now time.Duration, target Configuration) (Index, Te
 	case err != nil:
 	case target.Joint():
 		err = fmt.Errorf("%w: it is joint", ErrConfiguration)
-	case !r.lead.ready(&r.log):
+	case !r.lead.committedInTerm(&r.log):
 		err = ErrNotReady
 	case r.members.index() > r.log.commit || r.members.current().Joint():
-		refusesMemberChange.Hit()
+		rejectsMemberChange.Hit()
 		err = ErrChanging
 	}
 	if err != nil {
@@ -180,21 +180,21 @@ func (r *Raft) ChangeMembers(now time.Duration, target Configuration) (Index, Te
 	if old := r.members.current(); votersChanged(old, next) > 1 {
 		next.Outgoing = old.Voters
 	}
-	return r.appendOwn(EntryConfig, AppendConfiguration(nil, next)), r.hard.Term, nil
+	return r.appendAsLeader(EntryConfig, AppendConfiguration(nil, next)), r.hard.Term, nil
 }
 
-// configCommitted takes the next step of a change once the configuration in force
+// advanceConfigChange takes the next step of a change once the configuration in force
 // is committed. After a joint configuration comes the target. A leader that is no
 // voter of the target steps down.
-func (r *Raft) configCommitted() {
+func (r *Raft) advanceConfigChange() {
 	c := r.members.current()
-	if r.members.index() > r.log.commit || !r.lead.ready(&r.log) {
+	if r.members.index() > r.log.commit || !r.lead.committedInTerm(&r.log) {
 		return
 	}
-	r.members.founded(r.log.commit)
+	r.members.endBootstrapIfCommitted(r.log.commit)
 	if c.Joint() {
 		c.Outgoing = nil
-		r.appendOwn(EntryConfig, AppendConfiguration(nil, c))
+		r.appendAsLeader(EntryConfig, AppendConfiguration(nil, c))
 		return
 	}
 	if !contains(c.Voters, r.cfg.ID) {
@@ -203,7 +203,7 @@ func (r *Raft) configCommitted() {
 		// nobody waits for an election timeout.
 		r.trace(leavesConfiguration)
 		r.replicate()
-		if p := r.mostAdvanced(c); p != nil {
+		if p := r.mostUpToDateVoter(c); p != nil {
 			r.send(p.id, TimeoutNow{})
 		}
 		r.becomeFollower(r.hard.Term)

@@ -156,14 +156,14 @@ func (b VoteRequest) String() string {
 
 // String returns "vote yes" or "pre-vote no".
 func (b VoteResponse) String() string {
-	kind, answer := "vote", "no"
+	kind, result := "vote", "no"
 	if b.Pre {
 		kind = "pre-vote"
 	}
 	if b.Granted {
-		answer = "yes"
+		result = "yes"
 	}
-	return kind + " " + answer
+	return kind + " " + result
 }
 
 // String returns "append after 4/2 commit 3: 5/2 x, 6/2 y".
@@ -236,15 +236,15 @@ func (b Fork) String() string { return fmt.Sprint("fork after ", b.Last) }
 // String returns "5/2 x": index, term and data. For the other kinds of entry it
 // shows "noop" or the configuration instead of the data.
 func (e Entry) String() string {
-	what := string(e.Data)
+	content := string(e.Data)
 	switch e.Kind {
 	case EntryNoop:
-		what = "noop"
+		content = "noop"
 	case EntryConfig:
 		c, err := DecodeConfiguration(e.Data)
-		if what = c.String(); err != nil {
-			what = err.Error()
+		if content = c.String(); err != nil {
+			content = err.Error()
 		}
 	}
-	return fmt.Sprintf("%d/%d %s", e.Index, e.Term, what)
+	return fmt.Sprintf("%d/%d %s", e.Index, e.Term, content)
 }

@@ -71,19 +71,19 @@ type Config struct {
 // withDefaults returns the settings with their zero fields filled in, or an error
 // that names the first invalid field.
 func (c Config) withDefaults() (Config, error) {
-	fill(&c.ElectionTimeoutMin, 250*time.Millisecond)
-	fill(&c.ElectionTimeoutMax, 2*c.ElectionTimeoutMin)
-	fill(&c.LeaseTimeout, min(250*time.Millisecond, c.ElectionTimeoutMin))
-	fill(&c.HeartbeatInterval, c.LeaseTimeout/5)
-	fill(&c.LeaseMargin, c.LeaseTimeout/10)
-	fill(&c.MaxAppendBytes, 256<<10)
-	fill(&c.MaxInflight, 64)
-	fill(&c.MaxInflightBytes, 4<<20)
-	fill(&c.MaxUncommittedBytes, 64<<20)
-	fill(&c.SnapshotPartBytes, 256<<10)
-	fill(&c.KeepEntries, 4096)
-	fill(&c.KeepBytes, 32<<20)
-	fill(&c.CatchUpBytes, 128<<20)
+	setDefault(&c.ElectionTimeoutMin, 250*time.Millisecond)
+	setDefault(&c.ElectionTimeoutMax, 2*c.ElectionTimeoutMin)
+	setDefault(&c.LeaseTimeout, min(250*time.Millisecond, c.ElectionTimeoutMin))
+	setDefault(&c.HeartbeatInterval, c.LeaseTimeout/5)
+	setDefault(&c.LeaseMargin, c.LeaseTimeout/10)
+	setDefault(&c.MaxAppendBytes, 256<<10)
+	setDefault(&c.MaxInflight, 64)
+	setDefault(&c.MaxInflightBytes, 4<<20)
+	setDefault(&c.MaxUncommittedBytes, 64<<20)
+	setDefault(&c.SnapshotPartBytes, 256<<10)
+	setDefault(&c.KeepEntries, 4096)
+	setDefault(&c.KeepBytes, 32<<20)
+	setDefault(&c.CatchUpBytes, 128<<20)
 	c.KeepEntries, c.CatchUpBytes = max(c.KeepEntries, 0), max(c.CatchUpBytes, 0)
 	return c, c.validate()
 }
@@ -115,8 +115,8 @@ func (c Config) validate() error {
 	return fmt.Errorf("raft: configure %q: %s", c.ID, reason)
 }
 
-// fill sets *field to def if it is zero.
-func fill[T comparable](field *T, def T) {
+// setDefault sets *field to def if it is zero.
+func setDefault[T comparable](field *T, def T) {
 	var zero T
 	if *field == zero {
 		*field = def

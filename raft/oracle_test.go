@@ -32,22 +32,22 @@ func randomQuorum(rnd *rand.Rand) quorum {
 	return q
 }
 
-// agrees reports whether more than half of the voters say yes, and more than
+// hasMajority reports whether more than half of the voters say yes, and more than
 // half of the outgoing voters.
-func (q quorum) agrees(yes func(NodeID) bool) bool {
-	most := func(ids []NodeID) bool {
+func (q quorum) hasMajority(pred func(NodeID) bool) bool {
+	isMajority := func(ids []NodeID) bool {
 		n := 0
 		for _, id := range ids {
-			if yes(id) {
+			if pred(id) {
 				n++
 			}
 		}
 		return 2*n > len(ids)
 	}
-	return most(q.voters) && (len(q.outgoing) == 0 || most(q.outgoing))
+	return isMajority(q.voters) && (len(q.outgoing) == 0 || isMajority(q.outgoing))
 }
 
-func TestReachedIsTheLargestValueThatAQuorumHas(t *testing.T) {
+func TestQuorumValueMatchesBruteForce(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	for range oracleCases {
 		q := randomQuorum(rnd)
@@ -57,11 +57,11 @@ func TestReachedIsTheLargestValueThatAQuorumHas(t *testing.T) {
 		}
 		want := Index(0)
 		for v := Index(1); v < 10; v++ {
-			if len(q.voters) > 0 && q.agrees(func(id NodeID) bool { return match[id] >= v }) {
+			if len(q.voters) > 0 && q.hasMajority(func(id NodeID) bool { return match[id] >= v }) {
 				want = v
 			}
 		}
-		if got := reached(q, 0, func(id NodeID) Index { return match[id] }); got != want {
+		if got := quorumValue(q, 0, func(id NodeID) Index { return match[id] }); got != want {
 			t.Fatalf("%v with %v: reached %d, want %d", q, match, got, want)
 		}
 	}
@@ -81,9 +81,9 @@ func TestTallyAgreesWithCounting(t *testing.T) {
 		switch {
 		case len(q.voters) == 0:
 			want = voteLost
-		case q.agrees(func(id NodeID) bool { return votes[id] }):
+		case q.hasMajority(func(id NodeID) bool { return votes[id] }):
 			want = voteWon
-		case !q.agrees(func(id NodeID) bool { granted, answered := votes[id]; return granted || !answered }):
+		case !q.hasMajority(func(id NodeID) bool { granted, responded := votes[id]; return granted || !responded }):
 			want = voteLost
 		}
 		if got := q.tally(votes); got != want {
@@ -117,38 +117,38 @@ func randomLogs(rnd *rand.Rand) (a, b log) {
 	return a, b
 }
 
-func TestConflictHintsFindWhereTheLogsAgreeInAsManyStepsAsTerms(t *testing.T) {
+func TestConflictHintsNeedOneRejectionPerTerm(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 3))
 	for range oracleCases {
 		leader, follower := randomLogs(rnd)
-		agree := Index(0)
+		lastMatch := Index(0)
 		for i := Index(1); i <= min(leader.last(), follower.last()); i++ {
 			if leader.entries[i-1].Term == follower.entries[i-1].Term {
-				agree = i
+				lastMatch = i
 			}
 		}
 		terms := map[Term]bool{}
-		for _, e := range follower.slice(agree+1, follower.last()) {
+		for _, e := range follower.slice(lastMatch+1, follower.last()) {
 			terms[e.Term] = true
 		}
-		next, asked := leader.last()+1, 0
+		next, rejections := leader.last()+1, 0
 		for {
 			term, _ := leader.term(next - 1)
 			if follower.matches(next-1, term) {
 				break
 			}
-			asked++
+			rejections++
 			after := leader.nextAfter(follower.reject(next - 1))
 			if after >= next {
 				t.Fatalf("leader %v, follower %v: after %d comes %d", leader.entries, follower.entries, next, after)
 			}
 			next = after
 		}
-		if next-1 > agree {
-			t.Fatalf("leader %v, follower %v: agree up to %d, not %d", leader.entries, follower.entries, agree, next-1)
+		if next-1 > lastMatch {
+			t.Fatalf("leader %v, follower %v: agree up to %d, not %d", leader.entries, follower.entries, lastMatch, next-1)
 		}
-		if asked > len(terms)+1 {
-			t.Fatalf("leader %v, follower %v: %d questions for %d terms", leader.entries, follower.entries, asked, len(terms))
+		if rejections > len(terms)+1 {
+			t.Fatalf("leader %v, follower %v: %d questions for %d terms", leader.entries, follower.entries, rejections, len(terms))
 		}
 	}
 }

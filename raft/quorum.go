@@ -23,27 +23,27 @@ import (
 // membership.propose.
 type quorum struct {
 	voters, outgoing []NodeID
-	all              bool // a decision needs every voter
+	unanimous        bool // a decision needs every voter
 }
 
-// reached returns the largest v for which a quorum has values of at least v.
+// quorumValue returns the largest v for which a quorum has values of at least v.
 // Without voters there is no quorum, and it returns none.
-func reached[T cmp.Ordered](q quorum, none T, value func(NodeID) T) T {
+func quorumValue[T cmp.Ordered](q quorum, fallback T, value func(NodeID) T) T {
 	if len(q.voters) == 0 {
-		return none
+		return fallback
 	}
-	if q.all {
-		return allReached(q.voters, value)
+	if q.unanimous {
+		return minValue(q.voters, value)
 	}
-	v := majorityReached(q.voters, value)
+	v := majorityValue(q.voters, value)
 	if len(q.outgoing) > 0 {
-		v = min(v, majorityReached(q.outgoing, value))
+		v = min(v, majorityValue(q.outgoing, value))
 	}
 	return v
 }
 
-// allReached returns the smallest of the values, which all voters have reached.
-func allReached[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
+// minValue returns the smallest of the values, which all voters have reached.
+func minValue[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
 	v := value(ids[0])
 	for _, id := range ids[1:] {
 		v = min(v, value(id))
@@ -51,11 +51,11 @@ func allReached[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
 	return v
 }
 
-// majorityReached returns the largest value that a majority has reached. Of n
+// majorityValue returns the largest value that a majority has reached. Of n
 // values, sorted, that is the (n/2+1)th from the top: 4 of the values 2 4 7.
-func majorityReached[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
-	var space [7]T // enough for most clusters, so that nothing is allocated
-	vs := space[:0]
+func majorityValue[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
+	var buf [7]T // enough for most clusters, so that nothing is allocated
+	vs := buf[:0]
 	for _, id := range ids {
 		vs = append(vs, value(id))
 	}
@@ -63,25 +63,25 @@ func majorityReached[T cmp.Ordered](ids []NodeID, value func(NodeID) T) T {
 	return vs[(len(vs)-1)/2]
 }
 
-// outcome is the result of an election so far, and of a single vote.
-type outcome int8
+// voteResult is the result of an election so far, and of a single vote.
+type voteResult int8
 
 const (
-	voteLost    outcome = iota - 1 // a vote was refused; a majority is out of reach
-	votePending                    // a vote is not answered yet; the election is open
-	voteWon                        // a vote was granted; a majority has granted theirs
+	voteLost    voteResult = iota - 1 // a vote was refused; a majority is out of reach
+	votePending                       // a vote is not answered yet; the election is open
+	voteWon                           // a vote was granted; a majority has granted theirs
 )
 
 // tally counts votes. A voter that has not answered is absent from the map. The
 // order lost < pending < won makes the result of an election the largest outcome
 // that a quorum has reached.
-func (q quorum) tally(votes map[NodeID]bool) outcome {
-	return reached(q, voteLost, func(id NodeID) outcome {
-		granted, answered := votes[id]
+func (q quorum) tally(votes map[NodeID]bool) voteResult {
+	return quorumValue(q, voteLost, func(id NodeID) voteResult {
+		granted, responded := votes[id]
 		switch {
 		case granted:
 			return voteWon
-		case answered:
+		case responded:
 			return voteLost
 		}
 		return votePending
@@ -93,8 +93,8 @@ func (q quorum) contains(id NodeID) bool {
 	return slices.Contains(q.voters, id) || slices.Contains(q.outgoing, id)
 }
 
-// isOnly reports whether id alone is a quorum.
-func (q quorum) isOnly(id NodeID) bool {
+// isSoleVoter reports whether id alone is a quorum.
+func (q quorum) isSoleVoter(id NodeID) bool {
 	return len(q.voters) == 1 && q.voters[0] == id && (len(q.outgoing) == 0 || len(q.outgoing) == 1 && q.outgoing[0] == id)
 }
 
@@ -114,16 +114,16 @@ func (q quorum) describe(value func(NodeID) Index) string {
 	for i, id := range ids {
 		values[i] = value(id)
 	}
-	order := slices.Clone(values)
-	slices.Sort(order)
-	order = slices.Compact(order)
+	distinct := slices.Clone(values)
+	slices.Sort(distinct)
+	distinct = slices.Compact(distinct)
 
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s idx\n", strings.Repeat(" ", len(ids)+1))
 	for i, id := range ids {
-		bar, _ := slices.BinarySearch(order, values[i])
+		bar, _ := slices.BinarySearch(distinct, values[i])
 		fmt.Fprintf(&b, "%-*s %-3d %s\n", len(ids)+1, strings.Repeat("x", bar)+">", values[i], id)
 	}
-	fmt.Fprintf(&b, "reached %d", reached(q, 0, value))
+	fmt.Fprintf(&b, "reached %d", quorumValue(q, 0, value))
 	return b.String()
 }

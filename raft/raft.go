@@ -26,19 +26,19 @@ type Raft struct {
 	disk     disk
 	out      outbox
 
-	role     Role
-	leader   NodeID // the leader of this term, or "" if it is unknown
-	election election
-	lead     *leadership // not nil exactly while role is Leader
-	asked    askedReads  // reads that wait for the leader's answer
-	fill     Index       // a newcomer needs the log up to here; 0 if that is unknown; see newcomer.go
-	incoming *incoming   // a snapshot being received, or nil
+	role         Role
+	leader       NodeID // the leader of this term, or "" if it is unknown
+	election     election
+	lead         *leadership       // not nil exactly while role is Leader
+	forwarded    forwardedReads    // reads that wait for the leader's answer
+	catchUpIndex Index             // a newcomer needs the log up to here; 0 if that is unknown; see recovering.go
+	incoming     *incomingSnapshot // a snapshot being received, or nil
 
 	// See recover.go.
-	fork      fork   // of the newest epoch for which it is known
-	forkWaits int    // messages that were ignored for lack of it
-	rejoined  Epoch  // the whole log was found in, or received from, a leader of this epoch
-	diverged  string // why the server has stopped, or ""
+	fork          fork   // of the newest epoch for which it is known
+	forkWaits     int    // messages that were ignored for lack of it
+	rejoinedEpoch Epoch  // the whole log was found in, or received from, a leader of this epoch
+	stopReason    string // why the server has stopped, or ""
 }
 
 // New returns a server that starts at the time now and found st on its disk. It
@@ -58,20 +58,20 @@ func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 		return nil, err
 	}
 	r := &Raft{cfg: cfg, now: now, hard: st.Hard, log: l, members: members, snapshot: st.Snapshot}
-	if st.isBlank() {
+	if st.isEmpty() {
 		r.hard.Vote = unknownVote
 	}
-	r.election.heard = longAgo
+	r.election.lastHeard = longAgo
 	if st.Hard.Term > 0 {
 		restarts.Hit()
 		// Before the crash this server may have answered a heartbeat, and the
 		// leader's lease may rely on that. So give no vote for a while, as if the
 		// leader had been heard just now (thesis 6.4.1).
-		r.election.heard = now
+		r.election.lastHeard = now
 	}
-	r.asked.next = cfg.Rand.Uint64()
-	r.drawElectionTimeout()
-	if r.members.quorum.isOnly(cfg.ID) && !r.Fenced() {
+	r.forwarded.nextSeq = cfg.Rand.Uint64()
+	r.resetElectionTimer()
+	if r.members.quorum.isSoleVoter(cfg.ID) && !r.Fenced() {
 		r.campaign()
 	}
 	return r, nil
@@ -88,7 +88,7 @@ func New(now time.Duration, cfg Config, st Stored) (*Raft, error) {
 //
 // The error is ErrNotEmpty, ErrConfiguration or ErrNotVoter.
 func (r *Raft) Bootstrap(now time.Duration, cluster ClusterID, c Configuration) error {
-	r.advance(now)
+	r.advanceClock(now)
 	if err := c.Validate(); err != nil {
 		return err
 	}
@@ -103,7 +103,7 @@ func (r *Raft) Bootstrap(now time.Duration, cluster ClusterID, c Configuration) 
 		r.hard.Vote = "" // a founder has every entry from the first one on
 	}
 	r.disk.hardChanged()
-	r.members.propose(c.Clone())
+	r.members.setProvisional(c.Clone())
 	r.trace(bootstraps, cluster, c)
 	if r.role == Follower && r.leader == "" {
 		r.campaign()
@@ -129,58 +129,58 @@ func (r *Raft) Deadline() time.Duration {
 	case r.role == Leader:
 		return r.lead.deadline()
 	case r.mayCampaign() || r.leader != "":
-		return min(r.election.due, r.asked.deadline())
+		return min(r.election.deadline, r.forwarded.deadline())
 	}
-	return r.asked.deadline()
+	return r.forwarded.deadline()
 }
 
 // Tick does what is due at now. It does no harm to call it early or late.
 func (r *Raft) Tick(now time.Duration) {
-	r.advance(now)
+	r.advanceClock(now)
 	if r.role == Leader {
 		r.tickLeader()
 		return
 	}
-	r.asked.expire(r)
-	if r.now < r.election.due {
+	r.forwarded.expire(r)
+	if r.now < r.election.deadline {
 		return
 	}
 	r.setLeader("")
 	if r.mayCampaign() {
 		r.campaign()
 	} else {
-		r.drawElectionTimeout()
+		r.resetElectionTimer()
 	}
 }
 
 // Receive handles a message. Messages may be lost, late, repeated or reordered,
 // or come from another cluster or a removed server: none of that does harm.
 func (r *Raft) Receive(now time.Duration, m Message) {
-	r.advance(now)
-	if r.admits(m) && r.entersTerm(m) {
+	r.advanceClock(now)
+	if r.shouldAccept(m) && r.checkTerm(m) {
 		if isFromLeader(m.Body) {
 			r.adoptCluster(m.Cluster)
 		}
 		r.dispatch(m)
-		r.endNewcomer()
+		r.maybeFinishRecovering()
 	}
 }
 
-// admits reports whether the message is for this server and from its cluster.
+// shouldAccept reports whether the message is for this server and from its cluster.
 // A server belongs to a cluster for good once its log has an entry.
-func (r *Raft) admits(m Message) bool {
-	if m.To != r.cfg.ID || m.From == r.cfg.ID || r.diverged != "" {
+func (r *Raft) shouldAccept(m Message) bool {
+	if m.To != r.cfg.ID || m.From == r.cfg.ID || r.stopReason != "" {
 		return false
 	}
 	if m.Cluster != 0 && r.hard.Cluster != 0 && m.Cluster != r.hard.Cluster && r.log.last() > 0 {
-		r.trace(meetsOtherCluster, m.From, m.Cluster)
+		r.trace(ignoresOtherCluster, m.From, m.Cluster)
 		return false
 	}
 	b, ok := m.Body.(VoteRequest)
 	if !ok || m.Term.Epoch() < r.hard.Term.Epoch() { // the response fences such a candidate
 		return true
 	}
-	if !b.Transfer && r.standsByLeader() {
+	if !b.Transfer && r.inLeaderLease() {
 		ignoresVoteRequest.Hit()
 		return false
 	}
@@ -214,28 +214,28 @@ func (r *Raft) adoptCluster(c ClusterID) {
 // Withdraw takes a Bootstrap back, so that another server can found the cluster.
 // It does nothing once the log has an entry.
 func (r *Raft) Withdraw(now time.Duration) {
-	r.advance(now)
+	r.advanceClock(now)
 	if r.members.provisional.IsZero() {
 		return
 	}
 	r.trace(withdrawsBootstrap)
-	r.members.propose(Configuration{})
+	r.members.setProvisional(Configuration{})
 	r.becomeFollower(r.hard.Term)
 }
 
-// entersTerm moves the server to the term of the message if that is newer, and
+// checkTerm moves the server to the term of the message if that is newer, and
 // reports whether the message must be handled. "If one server's current term is
 // smaller than the other's, then it updates its current term to the larger
 // value. [...] If a server receives a request with a stale term number, it
 // rejects the request" (raft 5.1).
-func (r *Raft) entersTerm(m Message) bool {
+func (r *Raft) checkTerm(m Message) bool {
 	switch b := m.Body.(type) {
 	case VoteRequest:
 		if b.Pre && m.Term > r.hard.Term {
 			return true // nobody is in that term yet (thesis 9.6)
 		}
 		if m.Term < r.hard.Term || b.Pre {
-			refusesOldCandidate.Hit()
+			rejectsStaleCandidate.Hit()
 			r.send(m.From, StaleTerm{})
 			return false
 		}
@@ -245,7 +245,7 @@ func (r *Raft) entersTerm(m Message) bool {
 		}
 	case AppendRequest, Heartbeat, SnapshotPart, ReadRequest:
 		if m.Term < r.hard.Term {
-			refusesOldLeader.Hit()
+			rejectsStaleLeader.Hit()
 			r.send(m.From, StaleTerm{})
 			return false
 		}
@@ -290,21 +290,21 @@ func (r *Raft) dispatch(m Message) {
 
 // Persisted tells the server that all writes up to id are durable.
 func (r *Raft) Persisted(now time.Duration, id WriteID) {
-	r.advance(now)
-	r.log.stable = r.disk.confirm(id, r.log.stable)
+	r.advanceClock(now)
+	r.log.stable = r.disk.markDurable(id, r.log.stable)
 	r.out.messages = r.disk.release(r.out.messages)
 	if r.role == Leader {
 		r.advanceCommit()
 	}
 }
 
-// advance moves the clock. Time never runs backwards here.
-func (r *Raft) advance(now time.Duration) { r.now = max(r.now, now) }
+// advanceClock moves the clock. Time never runs backwards here.
+func (r *Raft) advanceClock(now time.Duration) { r.now = max(r.now, now) }
 
 // trace tells the caller's Trace of a step.
-func (r *Raft) trace(step *tracepoint.Kind, args ...any) {
-	step.Hit()
+func (r *Raft) trace(point *tracepoint.Kind, args ...any) {
+	point.Hit()
 	if r.cfg.Trace != nil {
-		r.cfg.Trace(TraceEvent{At: r.now, Node: r.cfg.ID, Term: r.hard.Term, Step: step, What: step.Sentence(args...)})
+		r.cfg.Trace(TraceEvent{At: r.now, Node: r.cfg.ID, Term: r.hard.Term, Step: point, What: point.Sentence(args...)})
 	}
 }

@@ -15,7 +15,7 @@ func (w *world) checkAll() {
 		if err := m.raft.Check(); err != nil {
 			w.fatal("%v", err)
 		}
-		if m.leads() {
+		if m.isLeader() {
 			w.checkLeader(m)
 		}
 	}
@@ -29,10 +29,10 @@ func (w *world) checkLeader(m *worldMember) {
 	if other, ok := w.leaders[term]; ok && other != m.id {
 		w.fatal("election safety: %s and %s both lead term %d", m.id, other, term)
 	}
-	if m.term == term && m.raft.LastIndex() < m.last {
-		w.fatal("leader append-only: %s's log went from %d to %d in term %d", m.id, m.last, m.raft.LastIndex(), term)
+	if m.leaderTerm == term && m.raft.LastIndex() < m.leaderLastIndex {
+		w.fatal("leader append-only: %s's log went from %d to %d in term %d", m.id, m.leaderLastIndex, m.raft.LastIndex(), term)
 	}
-	m.term, m.last = term, m.raft.LastIndex()
+	m.leaderTerm, m.leaderLastIndex = term, m.raft.LastIndex()
 	if _, known := w.leaders[term]; !known {
 		w.leaders[term] = m.id
 		for _, e := range w.committed {
@@ -57,15 +57,15 @@ func (w *world) checkMatching() {
 			}
 			la, lb := &a.raft.log, &b.raft.log
 			agree := false
-			for at := min(la.last(), lb.last()); at > max(la.base, lb.base); at-- {
-				ea, eb := la.entries[at-la.base-1], lb.entries[at-lb.base-1]
+			for index := min(la.last(), lb.last()); index > max(la.base, lb.base); index-- {
+				ea, eb := la.entries[index-la.base-1], lb.entries[index-lb.base-1]
 				switch {
 				case ea.Term == eb.Term && (ea.Kind != eb.Kind || string(ea.Data) != string(eb.Data)):
 					w.fatal("log matching: %s has %v, %s has %v", a.id, ea, b.id, eb)
 				case ea.Term == eb.Term:
 					agree = true
 				case agree:
-					w.fatal("log matching: %s and %s differ at %d and agree later", a.id, b.id, at)
+					w.fatal("log matching: %s and %s differ at %d and agree later", a.id, b.id, index)
 				}
 			}
 		}
@@ -75,7 +75,7 @@ func (w *world) checkMatching() {
 // heal ends all faults. It checks that the cluster then works again, and that
 // every committed entry is still there.
 func (w *world) heal() {
-	clear(w.cut)
+	clear(w.partitioned)
 	w.now += time.Second // by then no server is frozen
 	for i := range 20000 {
 		w.step++
@@ -100,7 +100,7 @@ func (w *world) heal() {
 		if i%100 == 0 {
 			before := len(w.committed)
 			w.propose()
-			if i > 1000 && before > 0 && w.allAgree() {
+			if i > 1000 && before > 0 && w.converged() {
 				return
 			}
 		}
@@ -108,9 +108,9 @@ func (w *world) heal() {
 	w.fatal("the cluster does not get to work again")
 }
 
-// allAgree reports whether there is one leader, and its members have applied
+// converged reports whether there is one leader, and its members have applied
 // nearly everything that is committed.
-func (w *world) allAgree() bool {
+func (w *world) converged() bool {
 	leaders := 0
 	for _, m := range w.members {
 		if m.raft.Role() != Leader {
@@ -128,8 +128,8 @@ func (w *world) allAgree() bool {
 
 // A server depends only on its calls and on Config.Rand. The most likely
 // mistake is to depend on the order of a map. The test runs one schedule twice.
-func TestTheSameCallsGiveTheSameEffects(t *testing.T) {
-	play := func() []string {
+func TestEffectsAreDeterministic(t *testing.T) {
+	run := func() []string {
 		w := newWorld(t, 5, 5)
 		for w.step = range 2000 {
 			w.randomStep()
@@ -139,7 +139,7 @@ func TestTheSameCallsGiveTheSameEffects(t *testing.T) {
 		}
 		return w.trace
 	}
-	if first, second := play(), play(); !slices.Equal(first, second) {
+	if first, second := run(), run(); !slices.Equal(first, second) {
 		t.Errorf("%d and %d events, the first difference:\n%s", len(first), len(second), firstDifference(first, second))
 	}
 }

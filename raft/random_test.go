@@ -32,35 +32,35 @@ func TestRandomSchedules(t *testing.T) {
 // world is a cluster under a random schedule, with what the checks need to
 // remember.
 type world struct {
-	t       *testing.T
-	rnd     *rand.Rand
-	now     time.Duration // true time; every server has a clock of its own
-	step    int
-	all     []NodeID
-	members []*worldMember
-	network []Message
-	cut     map[NodeID]bool // the servers on one side of a partition
-	wiped   bool            // a server lost its disk
+	t           *testing.T
+	rnd         *rand.Rand
+	now         time.Duration // true time; every server has a clock of its own
+	step        int
+	ids         []NodeID
+	members     []*worldMember
+	network     []Message
+	partitioned map[NodeID]bool // the servers on one side of a partition
+	wiped       bool            // a server lost its disk
 
-	leaders   map[Term]NodeID  // the leader of each term
-	committed []Entry          // entry i+1, as the first server handed it out
-	reads     map[ReadID]Index // what had been committed when the read began
-	nextRead  ReadID
-	proposed  int
-	trace     []string
-	answered  int
+	leaders        map[Term]NodeID  // the leader of each term
+	committed      []Entry          // entry i+1, as the first server handed it out
+	reads          map[ReadID]Index // what had been committed when the read began
+	nextRead       ReadID
+	proposed       int
+	trace          []string
+	completedReads int
 }
 
 type worldMember struct {
 	*member
-	offset time.Duration
-	rate   float64       // of its clock
-	frozen time.Duration // it does nothing until this true time
-	term   Term          // the last term that it led
-	last   Index         // the end of its log when it was last seen leading
+	offset          time.Duration
+	rate            float64       // of its clock
+	pausedUntil     time.Duration // it does nothing until this true time
+	leaderTerm      Term          // the last term that it led
+	leaderLastIndex Index         // the end of its log when it was last seen leading
 }
 
-func (m *worldMember) leads() bool { return m.raft != nil && m.raft.Role() == Leader }
+func (m *worldMember) isLeader() bool { return m.raft != nil && m.raft.Role() == Leader }
 
 // clock returns the server's own time.
 func (w *world) clock(m *worldMember) time.Duration {
@@ -69,11 +69,11 @@ func (w *world) clock(m *worldMember) time.Duration {
 
 func newWorld(t *testing.T, seed uint64, n int) *world {
 	w := &world{t: t, rnd: rand.New(rand.NewPCG(seed, 7)), now: time.Second,
-		cut: map[NodeID]bool{}, leaders: map[Term]NodeID{}, reads: map[ReadID]Index{}}
+		partitioned: map[NodeID]bool{}, leaders: map[Term]NodeID{}, reads: map[ReadID]Index{}}
 	for i := range n {
-		w.all = append(w.all, NodeID(fmt.Sprintf("n%d", i+1)))
+		w.ids = append(w.ids, NodeID(fmt.Sprintf("n%d", i+1)))
 	}
-	for _, id := range w.all {
+	for _, id := range w.ids {
 		m := &worldMember{offset: time.Duration(w.rnd.Int64N(int64(time.Hour))), rate: 0.96 + 0.08*w.rnd.Float64()}
 		m.member = newMember(id, Config{
 			ElectionTimeoutMin: 100 * time.Millisecond,
@@ -88,7 +88,7 @@ func newWorld(t *testing.T, seed uint64, n int) *world {
 				w.log("%s in %d %s", e.Node, e.Term, e.What)
 			},
 		})
-		m.slow = true
+		m.slowDisk = true
 		w.members = append(w.members, m)
 		w.start(m)
 	}
@@ -119,7 +119,7 @@ func (w *world) start(m *worldMember) {
 		w.fatal("%v", err)
 	}
 	if m == w.members[0] && m.raft.LastIndex() == 0 && !w.wiped {
-		if err := m.raft.Bootstrap(w.clock(m), 1, configOf(w.all...)); err != nil {
+		if err := m.raft.Bootstrap(w.clock(m), 1, configOf(w.ids...)); err != nil {
 			w.fatal("%v", err)
 		}
 	}
@@ -133,49 +133,49 @@ func (w *world) randomStep() {
 	case p < 550:
 		w.deliver()
 	case p < 750:
-		w.onRunning(m, func() {
+		w.ifRunning(m, func() {
 			if len(m.writes) > 0 {
 				m.persist(w.clock(m))
 			}
 		})
 	case p < 850:
 		for _, m := range w.members {
-			w.onRunning(m, func() { m.raft.Tick(w.clock(m)) })
+			w.ifRunning(m, func() { m.raft.Tick(w.clock(m)) })
 		}
 	case p < 900:
 		w.propose()
 	case p < 940:
-		w.onRunning(m, func() { w.read(m) })
+		w.ifRunning(m, func() { w.read(m) })
 	case p < 950:
-		w.onRunning(m, func() { w.compact(m) })
+		w.ifRunning(m, func() { w.compact(m) })
 	case p < 953:
 		w.crash(m)
 	case p < 955:
-		if i := slices.IndexFunc(w.members, (*worldMember).leads); i >= 0 {
+		if i := slices.IndexFunc(w.members, (*worldMember).isLeader); i >= 0 {
 			w.crash(w.members[i])
 		}
 	case p < 958:
 		w.partition()
 	case p < 959:
-		w.onRunning(m, func() { _ = m.raft.Transfer(w.clock(m), w.members[w.rnd.IntN(len(w.members))].id) })
+		w.ifRunning(m, func() { _ = m.raft.Transfer(w.clock(m), w.members[w.rnd.IntN(len(w.members))].id) })
 	case p < 964:
-		w.onRunning(m, func() { w.change(m) })
+		w.ifRunning(m, func() { w.changeMembers(m) })
 	case p < 980:
 		w.now += time.Duration(w.rnd.Int64N(int64(20 * time.Millisecond)))
 	case p < 981:
 		w.wipe(m)
 	case p < 983:
-		m.frozen = w.now + time.Duration(w.rnd.Int64N(int64(200*time.Millisecond)))
+		m.pausedUntil = w.now + time.Duration(w.rnd.Int64N(int64(200*time.Millisecond)))
 	}
 }
 
-// onRunning calls f and carries out the effects if the server is running. It
+// ifRunning calls f and carries out the effects if the server is running. It
 // may start the server first.
-func (w *world) onRunning(m *worldMember, f func()) {
+func (w *world) ifRunning(m *worldMember, f func()) {
 	if m.raft == nil && w.rnd.IntN(4) == 0 {
 		w.start(m)
 	}
-	if m.raft == nil || w.now < m.frozen {
+	if m.raft == nil || w.now < m.pausedUntil {
 		return
 	}
 	f()
@@ -202,8 +202,8 @@ func (w *world) checkApplied(m *worldMember, e Entry) {
 	if int(e.Index) == len(w.committed)+1 {
 		w.committed = append(w.committed, e)
 	}
-	if have := w.committed[e.Index-1]; have.Term != e.Term || string(have.Data) != string(e.Data) {
-		w.fatal("%s applies %v, another applied %v", m.id, e, have)
+	if want := w.committed[e.Index-1]; want.Term != e.Term || string(want.Data) != string(e.Data) {
+		w.fatal("%s applies %v, another applied %v", m.id, e, want)
 	}
 }
 
@@ -215,7 +215,7 @@ func (w *world) checkRead(m *worldMember, r ReadResult) {
 	}
 	delete(w.reads, r.ID)
 	if r.Err == nil {
-		w.answered++
+		w.completedReads++
 		if r.Index < before {
 			w.fatal("%s answers read %d at %d, %d was committed when it began", m.id, r.ID, r.Index, before)
 		}
@@ -232,7 +232,7 @@ func (w *world) deliver() {
 		w.network = slices.Delete(w.network, i, i+1) // otherwise it stays, and is delivered again
 	}
 	to := w.member(m.To)
-	if w.rnd.IntN(30) == 0 || w.cut[m.From] != w.cut[m.To] || to.raft == nil || w.now < to.frozen {
+	if w.rnd.IntN(30) == 0 || w.partitioned[m.From] != w.partitioned[m.To] || to.raft == nil || w.now < to.pausedUntil {
 		return
 	}
 	m, err := DecodeMessage(AppendMessage(nil, m))
@@ -249,7 +249,7 @@ func (w *world) member(id NodeID) *worldMember {
 
 func (w *world) propose() {
 	for _, m := range w.members {
-		if !m.leads() || w.now < m.frozen {
+		if !m.isLeader() || w.now < m.pausedUntil {
 			continue
 		}
 		var cmds [][]byte
@@ -285,34 +285,34 @@ func (w *world) crash(m *worldMember) {
 
 // wipe replaces a server's disk by an empty one. As long as a majority of the
 // voters remember their promises, nothing is lost. The messages that the server
-// has sent are dropped, as newcomer.go requires.
+// has sent are dropped, as recovering.go requires.
 func (w *world) wipe(m *worldMember) {
-	if len(w.committed) == 0 || !w.remembersWithout(m) {
+	if len(w.committed) == 0 || !w.canWipe(m) {
 		return
 	}
 	w.crash(m)
 	w.log("%s loses its disk", m.id)
-	m.disk, m.state = Stored{}, nil
+	m.disk, m.snapshotData = Stored{}, nil
 	w.wiped = true
-	if founder := w.members[0]; founder.raft != nil {
-		founder.raft.Withdraw(w.clock(founder)) // by now it would know from gossip that the cluster exists
+	if bootstrapper := w.members[0]; bootstrapper.raft != nil {
+		bootstrapper.raft.Withdraw(w.clock(bootstrapper)) // by now it would know from gossip that the cluster exists
 	}
 	w.network = slices.DeleteFunc(w.network, func(msg Message) bool { return msg.From == m.id })
 }
 
-// remembersWithout reports whether a majority would still remember its promises
+// canWipe reports whether a majority would still remember its promises
 // if m forgot them. It checks this for every configuration that any server has.
-func (w *world) remembersWithout(m *worldMember) bool {
+func (w *world) canWipe(m *worldMember) bool {
 	for _, msg := range w.network {
 		if b, ok := msg.Body.(AppendRequest); ok && slices.ContainsFunc(b.Entries, func(e Entry) bool { return e.Kind == EntryConfig }) {
 			return false
 		}
 	}
-	forgot := func(p Peer) bool { return p.ID == m.id || w.member(p.ID).forgot() }
+	lostState := func(p Peer) bool { return p.ID == m.id || w.member(p.ID).isRecovering() }
 	for _, o := range w.members {
 		c, next := o.configs()
 		for _, voters := range [][]Peer{c.Voters, c.Outgoing, next.Voters, next.Outgoing} {
-			n := len(slices.DeleteFunc(slices.Clone(voters), forgot))
+			n := len(slices.DeleteFunc(slices.Clone(voters), lostState))
 			if len(voters) > 0 && n <= len(voters)/2 {
 				return false
 			}
@@ -321,21 +321,21 @@ func (w *world) remembersWithout(m *worldMember) bool {
 	return true
 }
 
-// forgot reports whether the server is a newcomer, or would start as one.
-func (m *worldMember) forgot() bool {
+// isRecovering reports whether the server is a newcomer, or would start as one.
+func (m *worldMember) isRecovering() bool {
 	return m.disk.Hard.Newcomer() || m.disk.Snapshot.Index == 0 && len(m.disk.Entries) == 0
 }
 
 // configs returns the configuration on the server's disk, and the one in force.
-func (m *worldMember) configs() (stored, used Configuration) {
+func (m *worldMember) configs() (stored, current Configuration) {
 	members, err := newMembership(m.disk.Snapshot, m.disk.Entries)
 	if err != nil {
 		panic(err)
 	}
 	if m.raft != nil {
-		used = m.raft.Config()
+		current = m.raft.Config()
 	}
-	return members.current(), used
+	return members.current(), current
 }
 
 // partition separates a random set of servers from the others, or heals the
@@ -343,15 +343,15 @@ func (m *worldMember) configs() (stored, used Configuration) {
 func (w *world) partition() {
 	heal := w.rnd.IntN(2) == 0
 	for _, m := range w.members {
-		w.cut[m.id] = !heal && w.rnd.IntN(2) == 0
+		w.partitioned[m.id] = !heal && w.rnd.IntN(2) == 0
 	}
-	w.log("cut off: %v", w.cut)
+	w.log("cut off: %v", w.partitioned)
 }
 
-// change proposes a random configuration.
-func (w *world) change(m *worldMember) {
+// changeMembers proposes a random configuration.
+func (w *world) changeMembers(m *worldMember) {
 	var c Configuration
-	if slices.ContainsFunc(w.members, (*worldMember).forgot) {
+	if slices.ContainsFunc(w.members, (*worldMember).isRecovering) {
 		return // the new majority might need the server that forgot
 	}
 	for _, m := range w.members {

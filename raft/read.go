@@ -29,23 +29,23 @@ type pendingRead struct {
 // began later than the read has confirmed that it still leads (thesis 6.4).
 // With ReadLease the lease takes the place of the round while it holds.
 func (r *Raft) Read(now time.Duration, id ReadID, mode ReadMode) error {
-	r.advance(now)
+	r.advanceClock(now)
 	switch {
 	case r.role == Leader:
-		return r.readHere(pendingRead{id: id}, mode)
+		return r.startLeaderRead(pendingRead{id: id}, mode)
 	case r.leader == "":
 		return ErrNotLeader
 	}
-	return r.asked.add(id, mode, r.now+r.cfg.ElectionTimeoutMax)
+	return r.forwarded.add(id, mode, r.now+r.cfg.ElectionTimeoutMax)
 }
 
-// readHere begins a read on the leader.
-func (r *Raft) readHere(read pendingRead, mode ReadMode) error {
+// startLeaderRead begins a read on the leader.
+func (r *Raft) startLeaderRead(read pendingRead, mode ReadMode) error {
 	l := r.lead
 	if mode == ReadLease && r.now < r.LeaseUntil() {
 		readsByLease.Hit()
 		read.index = r.log.commit
-		r.answerRead(read, nil)
+		r.finishRead(read, nil)
 		return nil
 	}
 	if len(l.reads) >= maxReads {
@@ -56,19 +56,19 @@ func (r *Raft) readHere(read pendingRead, mode ReadMode) error {
 	return nil
 }
 
-// beginReadRound begins a round for the reads that have none, unless one is
+// maybeStartReadRound begins a round for the reads that have none, unless one is
 // under way: all that come in the meantime share the next one.
-func (r *Raft) beginReadRound() {
+func (r *Raft) maybeStartReadRound() {
 	reads := r.lead.reads
-	if len(reads) > 0 && reads[0].round == 0 && r.lead.ready(&r.log) {
-		r.beginRound()
+	if len(reads) > 0 && reads[0].round == 0 && r.lead.committedInTerm(&r.log) {
+		r.broadcastHeartbeat()
 	}
 }
 
 // assignReads makes the newest round the one that waiting reads need.
 func (r *Raft) assignReads() {
 	l := r.lead
-	if !l.ready(&r.log) {
+	if !l.committedInTerm(&r.log) {
 		return
 	}
 	for i := range l.reads {
@@ -76,31 +76,31 @@ func (r *Raft) assignReads() {
 			l.reads[i].round, l.reads[i].index = l.round, r.log.commit
 		}
 	}
-	r.answerReads()
+	r.finishConfirmedReads()
 }
 
-// answerReads answers the reads whose round a majority has answered.
-func (r *Raft) answerReads() {
+// finishConfirmedReads answers the reads whose round a majority has answered.
+func (r *Raft) finishConfirmedReads() {
 	l := r.lead
 	if len(l.reads) == 0 {
 		return
 	}
-	confirmed := reached(r.members.quorum, 0, func(id NodeID) uint64 {
+	confirmed := quorumValue(r.members.quorum, 0, func(id NodeID) uint64 {
 		if p := l.peer(id); p != nil {
-			return p.acked
+			return p.ackedRound
 		}
 		return l.round
 	})
 	n := 0
 	for n < len(l.reads) && l.reads[n].round > 0 && l.reads[n].round <= confirmed {
-		r.answerRead(l.reads[n], nil)
+		r.finishRead(l.reads[n], nil)
 		n++
 	}
 	l.reads = append(l.reads[:0], l.reads[n:]...)
 }
 
-// answerRead ends a read, here or where it was asked.
-func (r *Raft) answerRead(read pendingRead, err error) {
+// finishRead ends a read, here or where it was asked.
+func (r *Raft) finishRead(read pendingRead, err error) {
 	if read.from != "" {
 		r.send(read.from, ReadResponse{Seq: read.seq, Index: read.index, OK: err == nil})
 		return
@@ -113,7 +113,7 @@ func (r *Raft) failReads() {
 	for _, read := range r.lead.reads {
 		failsReads.Hit()
 		read.index = 0
-		r.answerRead(read, ErrLeadershipLost)
+		r.finishRead(read, ErrLeadershipLost)
 	}
 	r.lead.reads = nil
 }
@@ -123,98 +123,98 @@ func (r *Raft) failReads() {
 func (r *Raft) handleReadRequest(from NodeID, b ReadRequest) {
 	read := pendingRead{from: from, seq: b.Seq}
 	if r.role != Leader || r.lead.peer(from) == nil {
-		r.answerRead(read, ErrNotLeader)
+		r.finishRead(read, ErrNotLeader)
 		return
 	}
-	if err := r.readHere(read, b.Mode); err != nil {
-		r.answerRead(read, err)
+	if err := r.startLeaderRead(read, b.Mode); err != nil {
+		r.finishRead(read, err)
 	}
 }
 
-// askedReads are the reads that a follower asked its leader for. All that come
+// forwardedReads are the reads that a follower asked its leader for. All that come
 // between two calls of Effects travel in one request.
-type askedReads struct {
-	next    uint64 // the next batch's number; it starts at random, so that no answer from before a restart fits
-	batches []askedBatch
+type forwardedReads struct {
+	nextSeq uint64 // the next batch's number; it starts at random, so that no answer from before a restart fits
+	batches []readBatch
 	count   int
 }
 
-type askedBatch struct {
-	seq  uint64
-	mode ReadMode
-	ids  []ReadID
-	due  time.Duration // when to stop waiting
-	sent bool
+type readBatch struct {
+	seq      uint64
+	mode     ReadMode
+	ids      []ReadID
+	deadline time.Duration // when to stop waiting
+	sent     bool
 }
 
-func (a *askedReads) add(id ReadID, mode ReadMode, due time.Duration) error {
-	if a.count >= maxReads {
+func (f *forwardedReads) add(id ReadID, mode ReadMode, deadline time.Duration) error {
+	if f.count >= maxReads {
 		return ErrBusy
 	}
-	a.count++
-	if n := len(a.batches); n > 0 && !a.batches[n-1].sent && a.batches[n-1].mode == mode {
-		a.batches[n-1].ids = append(a.batches[n-1].ids, id)
+	f.count++
+	if n := len(f.batches); n > 0 && !f.batches[n-1].sent && f.batches[n-1].mode == mode {
+		f.batches[n-1].ids = append(f.batches[n-1].ids, id)
 		return nil
 	}
-	a.batches = append(a.batches, askedBatch{seq: a.next, mode: mode, ids: []ReadID{id}, due: due})
-	a.next++
+	f.batches = append(f.batches, readBatch{seq: f.nextSeq, mode: mode, ids: []ReadID{id}, deadline: deadline})
+	f.nextSeq++
 	return nil
 }
 
-// ask asks the leader to confirm its leadership, though no read waits for that.
-func (a *askedReads) ask(due time.Duration) {
-	if !slices.ContainsFunc(a.batches, func(b askedBatch) bool { return b.mode == ReadQuorum }) {
-		a.batches = append(a.batches, askedBatch{seq: a.next, mode: ReadQuorum, due: due})
-		a.next++
+// requestConfirmation asks the leader to confirm its leadership, though no read waits for that.
+func (f *forwardedReads) requestConfirmation(deadline time.Duration) {
+	if !slices.ContainsFunc(f.batches, func(b readBatch) bool { return b.mode == ReadQuorum }) {
+		f.batches = append(f.batches, readBatch{seq: f.nextSeq, mode: ReadQuorum, deadline: deadline})
+		f.nextSeq++
 	}
 }
 
-// unsent reports whether a batch is to be sent.
-func (a *askedReads) unsent() bool {
-	n := len(a.batches)
-	return n > 0 && !a.batches[n-1].sent
+// hasUnsent reports whether a batch is to be sent.
+func (f *forwardedReads) hasUnsent() bool {
+	n := len(f.batches)
+	return n > 0 && !f.batches[n-1].sent
 }
 
 // send asks the leader for the batches that are not sent.
-func (a *askedReads) send(r *Raft) {
-	for i := range a.batches {
-		if b := &a.batches[i]; !b.sent {
+func (f *forwardedReads) send(r *Raft) {
+	for i := range f.batches {
+		if b := &f.batches[i]; !b.sent {
 			b.sent = true
 			r.send(r.leader, ReadRequest{Seq: b.seq, Mode: b.mode})
 		}
 	}
 }
 
-func (a *askedReads) deadline() time.Duration {
-	if len(a.batches) == 0 {
+func (f *forwardedReads) deadline() time.Duration {
+	if len(f.batches) == 0 {
 		return Never
 	}
-	return a.batches[0].due
+	return f.batches[0].deadline
 }
 
 // expire ends the reads that have waited for too long.
-func (a *askedReads) expire(r *Raft) {
-	for len(a.batches) > 0 && r.now >= a.batches[0].due {
+func (f *forwardedReads) expire(r *Raft) {
+	for len(f.batches) > 0 && r.now >= f.batches[0].deadline {
 		readExpires.Hit()
-		a.finish(r, 0, ReadResult{Err: ErrLeadershipLost})
+		f.finish(r, 0, ReadResult{Err: ErrLeadershipLost})
 	}
 }
 
-// fail ends all reads: the leader that they were asked of is gone.
-func (a *askedReads) fail(r *Raft) {
-	for len(a.batches) > 0 {
-		a.finish(r, 0, ReadResult{Err: ErrLeadershipLost})
+// failAll ends all reads: the leader that they were asked of is gone.
+func (f *forwardedReads) failAll(r *Raft) {
+	for len(f.batches) > 0 {
+		f.finish(r, 0, ReadResult{Err: ErrLeadershipLost})
 	}
 }
 
 // finish ends the reads of batch i with the result.
-func (a *askedReads) finish(r *Raft, i int, result ReadResult) {
-	for _, id := range a.batches[i].ids {
+func (f *forwardedReads) finish(r *Raft, i int, result ReadResult) {
+	for _, id := range f.batches[i].ids {
 		result.ID = id
 		r.out.reads = append(r.out.reads, result)
 	}
-	a.count -= len(a.batches[i].ids)
-	a.batches = append(a.batches[:i], a.batches[i+1:]...)
+	f.count -= len(f.batches[i].ids)
+	f.batches = append(f.batches[:i], f.batches[i+1:]...)
 }
 
 // handleReadResponse ends the batch of reads that it answers.
@@ -223,7 +223,7 @@ func (r *Raft) handleReadResponse(from NodeID, b ReadResponse) {
 		ignoresOldRead.Hit()
 		return
 	}
-	for i, batch := range r.asked.batches {
+	for i, batch := range r.forwarded.batches {
 		if batch.seq != b.Seq {
 			continue
 		}
@@ -231,9 +231,9 @@ func (r *Raft) handleReadResponse(from NodeID, b ReadResponse) {
 		if !b.OK {
 			result = ReadResult{Err: ErrLeadershipLost}
 		}
-		r.asked.finish(r, i, result)
+		r.forwarded.finish(r, i, result)
 		if b.OK && batch.mode == ReadQuorum {
-			r.confirmed(b.Index)
+			r.leaderConfirmed(b.Index)
 		}
 		return
 	}
@@ -268,18 +268,18 @@ func (r *Raft) handleReadResponse(from NodeID, b ReadResponse) {
 //     wait either.
 func (r *Raft) LeaseUntil() time.Duration {
 	switch {
-	case r.role != Leader, r.cfg.DisableCheckQuorum, !r.lead.ready(&r.log):
+	case r.role != Leader, r.cfg.DisableCheckQuorum, !r.lead.committedInTerm(&r.log):
 		return 0
 	case r.lead.transfer != nil, r.lead.noLease, !contains(r.members.current().Voters, r.cfg.ID):
 		return 0
 	}
-	since := reached(r.members.quorum, longAgo, func(id NodeID) time.Duration {
+	since := quorumValue(r.members.quorum, longAgo, func(id NodeID) time.Duration {
 		if p := r.lead.peer(id); p != nil {
-			return p.ackedSince
+			return p.ackedSentAt
 		}
 		return r.now
 	})
-	if since == longAgo || since <= r.lead.doubted {
+	if since == longAgo || since <= r.lead.leaseDroppedAt {
 		return 0
 	}
 	return since + r.cfg.LeaseTimeout - r.cfg.LeaseMargin
@@ -289,8 +289,8 @@ func (r *Raft) LeaseUntil() time.Duration {
 // calls it when its clock may have stood still, as on a suspended machine:
 // another leader may have been elected meanwhile.
 func (r *Raft) DropLease(now time.Duration) {
-	r.advance(now)
+	r.advanceClock(now)
 	if r.role == Leader {
-		r.lead.doubted = r.now
+		r.lead.leaseDroppedAt = r.now
 	}
 }

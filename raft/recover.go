@@ -53,7 +53,7 @@ func (r *Raft) NextEpoch(seen Epoch, unix int64) Epoch {
 //
 // The error is ErrConfiguration, ErrNoConfiguration or ErrNotVoter.
 func (r *Raft) Recover(now time.Duration, c Configuration, e Epoch) error {
-	r.advance(now)
+	r.advanceClock(now)
 	err := c.Validate()
 	switch {
 	case err != nil:
@@ -78,9 +78,9 @@ func (r *Raft) Recover(now time.Duration, c Configuration, e Epoch) error {
 // Fenced reports whether the server knows of a recovery that its log does not have yet.
 func (r *Raft) Fenced() bool { return r.log.last() > 0 && r.hard.Term.Epoch() > r.Epoch() }
 
-// rememberFork looks for the beginning of the log's epoch. It is called before
+// recordFork looks for the beginning of the log's epoch. It is called before
 // the log is compacted.
-func (r *Raft) rememberFork() {
+func (r *Raft) recordFork() {
 	if e := r.Epoch(); e > r.fork.epoch {
 		index := r.log.firstOfTerm(e.FirstTerm()) - 1
 		if term, ok := r.log.term(index); ok && term.Epoch() < e {
@@ -91,7 +91,7 @@ func (r *Raft) rememberFork() {
 
 // sendFork precedes each message that could replace entries of an earlier epoch.
 func (r *Raft) sendFork(to NodeID) {
-	if r.rememberFork(); r.fork.epoch != 0 && r.fork.epoch == r.Epoch() {
+	if r.recordFork(); r.fork.epoch != 0 && r.fork.epoch == r.Epoch() {
 		r.send(to, Fork{r.fork.last})
 	}
 }
@@ -103,7 +103,7 @@ const maxForkWaits = 5
 // mayDiscard reports whether the leader may replace this server's uncommitted
 // entries from index from on. If not, the server stops.
 func (r *Raft) mayDiscard(leader NodeID, from Index) bool {
-	if !r.Fenced() || from > r.log.last() || r.rejoined == r.hard.Term.Epoch() {
+	if !r.Fenced() || from > r.log.last() || r.rejoinedEpoch == r.hard.Term.Epoch() {
 		return true
 	}
 	f := r.fork
@@ -142,8 +142,8 @@ func (r *Raft) acceptCommitted(leader NodeID, index Index) {
 
 // diverge stops the server for good, without changing its log.
 func (r *Raft) diverge(format string, args ...any) {
-	r.diverged = fmt.Sprintf(format, args...)
-	r.trace(diverges, r.diverged)
+	r.stopReason = fmt.Sprintf(format, args...)
+	r.trace(diverges, r.stopReason)
 	r.becomeFollower(r.hard.Term)
 }
 
@@ -151,10 +151,10 @@ func (r *Raft) diverge(format string, args ...any) {
 // ignores all messages, and an operator must decide which history to keep. The
 // error waits until the term is durable, so that a restart finds the fence.
 func (r *Raft) Err() error {
-	if r.diverged == "" || r.disk.durable < r.disk.hardAt {
+	if r.stopReason == "" || r.disk.durable < r.disk.lastHardWrite {
 		return nil
 	}
-	return fmt.Errorf("%w: %s", ErrDiverged, r.diverged)
+	return fmt.Errorf("%w: %s", ErrDiverged, r.stopReason)
 }
 
 // StoredConfiguration returns the configuration in force on a stopped server.

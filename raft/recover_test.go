@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestALaterRecoveryHasAHigherEpochWhateverTheClockSays(t *testing.T) {
+func TestEpochsIncreaseRegardlessOfClock(t *testing.T) {
 	var e Epoch
 	for _, unix := range []int64{-1, 0, 1_800_000_000, 1_800_000_000, 5, math.MaxInt64, math.MaxInt64} {
 		next := e.next(unix, 2)
@@ -25,7 +25,7 @@ func TestALaterRecoveryHasAHigherEpochWhateverTheClockSays(t *testing.T) {
 }
 
 // Election Safety (raft 5.2) rules this out, unless an operator has broken it.
-func TestALeaderThatMeetsASecondOneStopsOnceItsTermIsDurable(t *testing.T) {
+func TestSecondLeaderInTermStopsServerOnceTermIsDurable(t *testing.T) {
 	config := Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: AppendConfiguration(nil, configOf("n1"))}
 	r, err := New(0, Config{ID: "n1", Rand: rand.New(rand.NewPCG(1, 2))}, Stored{Hard: HardState{Term: 1}, Entries: []Entry{config}})
 	if err != nil || r.Role() != Leader {

@@ -9,12 +9,12 @@ func (r *Raft) replicate() {
 		return
 	}
 	l.dirty = false
-	r.beginReadRound()
+	r.maybeStartReadRound()
 	for _, p := range l.peers {
 		r.replicateTo(p)
 	}
-	l.forgetFormer(&r.members, r.log.commit)
-	r.pursueTransfer()
+	l.dropRemovedPeers(&r.members, r.log.commit)
+	r.advanceTransfer()
 }
 
 // replicateTo sends one peer what it lacks.
@@ -30,12 +30,12 @@ func (r *Raft) replicateTo(p *progress) {
 				return
 			}
 		}
-		if p.told < min(r.log.commit, p.next-1) {
+		if p.sentCommit < min(r.log.commit, p.next-1) {
 			sendsCommitAlone.Hit()
 			r.sendAppend(p, 0)
 		}
 	case sendingSnapshot:
-		r.readSnapshot(p)
+		r.requestChunk(p)
 	}
 }
 
@@ -58,10 +58,10 @@ func (r *Raft) sendAppend(p *progress, maxBytes int) bool {
 		b.Entries, size = r.log.batch(p.next, maxBytes)
 		if p.state == replicating && len(b.Entries) > 0 {
 			p.next += Index(len(b.Entries))
-			p.window.sent(p.next-1, size)
+			p.window.add(p.next-1, size)
 		}
 	}
-	p.told = min(b.Commit, prev+Index(len(b.Entries)))
+	p.sentCommit = min(b.Commit, prev+Index(len(b.Entries)))
 	p.sentAt = r.now
 	r.send(p.id, b)
 	return true
@@ -93,25 +93,25 @@ func (r *Raft) handleHeartbeat(from NodeID, b Heartbeat) {
 		return
 	}
 	if b.Commit > r.log.last() {
-		r.becomeNewcomer()
+		r.startRecovering()
 	}
-	if r.asksFirst() {
+	if r.mustConfirmLeader() {
 		return
 	}
 	if b.Commit <= r.log.last() && r.log.lastTerm() == r.hard.Term {
 		r.log.commit = max(r.log.commit, b.Commit)
 	} else if b.Commit > r.log.commit {
-		r.rejects(from, b.Commit)
+		r.sendReject(from, b.Commit)
 	}
 	r.send(from, HeartbeatAck{Round: b.Round, SentAt: b.SentAt})
 }
 
 // handleAppendRequest makes the log agree with the leader's (raft 5.3).
 func (r *Raft) handleAppendRequest(from NodeID, b AppendRequest) {
-	if !r.follow(from) || r.asksFirst() {
+	if !r.follow(from) || r.mustConfirmLeader() {
 		return
 	}
-	b = b.after(r.log.commit)
+	b = b.trimThrough(r.log.commit)
 	if !r.agreesOnCommitted(from, Position{b.PrevIndex, b.PrevTerm}) {
 		return
 	}
@@ -122,31 +122,31 @@ func (r *Raft) handleAppendRequest(from NodeID, b AppendRequest) {
 		return
 	}
 	if !r.log.matches(b.PrevIndex, b.PrevTerm) {
-		r.rejects(from, b.PrevIndex)
+		r.sendReject(from, b.PrevIndex)
 		return
 	}
-	if n := r.log.conflict(b.Entries); n < len(b.Entries) {
+	if n := r.log.findConflict(b.Entries); n < len(b.Entries) {
 		if !r.mayDiscard(from, b.Entries[n].Index) {
 			return
 		}
 		r.overwrite(b.Entries[n:])
 	}
 	if last == r.log.last() {
-		r.rejoined = r.hard.Term.Epoch()
+		r.rejoinedEpoch = r.hard.Term.Epoch()
 	}
 	r.log.commit = max(r.log.commit, min(b.Commit, last))
 	r.sendDurable(from, AppendAccept{Match: last})
 }
 
-// rejects tells the leader that the logs do not agree at prev.
-func (r *Raft) rejects(leader NodeID, prev Index) {
+// sendReject tells the leader that the logs do not agree at prev.
+func (r *Raft) sendReject(leader NodeID, prev Index) {
 	rejectsAppend.Hit()
-	r.fill = max(r.fill, prev) // the leader may have counted on a newcomer up to there
+	r.catchUpIndex = max(r.catchUpIndex, prev) // the leader may have counted on a newcomer up to there
 	r.send(leader, r.log.reject(prev))
 }
 
-// after returns the request without the entries up to index.
-func (b AppendRequest) after(index Index) AppendRequest {
+// trimThrough returns the request without the entries up to index.
+func (b AppendRequest) trimThrough(index Index) AppendRequest {
 	if index <= b.PrevIndex || len(b.Entries) == 0 {
 		return b
 	}
@@ -171,18 +171,18 @@ func (r *Raft) overwrite(entries []Entry) {
 	r.disk.appended(from)
 	for _, e := range entries {
 		if e.Kind == EntryConfig {
-			r.useConfig(e)
+			r.applyConfig(e)
 		}
 	}
 }
 
-// useConfig puts the configuration of an appended entry in force.
-func (r *Raft) useConfig(e Entry) {
+// applyConfig puts the configuration of an appended entry in force.
+func (r *Raft) applyConfig(e Entry) {
 	c, err := DecodeConfiguration(e.Data)
 	if err != nil {
 		panic(err) // DecodeMessage lets no such entry in
 	}
-	r.members.place(e.Index, c)
+	r.members.add(e.Index, c)
 	r.trace(usesConfiguration, e.Index, c)
 	if r.role == Leader {
 		r.lead.reconfigure(r)
@@ -191,11 +191,11 @@ func (r *Raft) useConfig(e Entry) {
 
 // handleAppendAccept moves the follower's match forward.
 func (r *Raft) handleAppendAccept(from NodeID, b AppendAccept) {
-	p := r.heardFrom(from)
+	p := r.recordContact(from)
 	if p == nil || b.Match > r.log.last() {
 		return
 	}
-	p.agree(b.Match)
+	p.updateMatch(b.Match)
 	r.advanceCommit()
 }
 
@@ -204,17 +204,17 @@ func (r *Raft) handleAppendAccept(from NodeID, b AppendAccept) {
 // acknowledgement, so the leader asks once more. After a second rejection it is
 // sure that the follower has lost its log: it says so, and sends all of it again.
 func (r *Raft) handleAppendReject(from NodeID, b AppendReject) {
-	p := r.heardFrom(from)
+	p := r.recordContact(from)
 	switch {
 	case p == nil || p.state == sendingSnapshot || p.state == probing && b.PrevIndex != p.next-1:
 		ignoresOldReject.Hit()
 		return // it answers an earlier request
 	case b.PrevIndex <= p.match && p.state == replicating:
-		doubtsReject.Hit()
+		probesAfterReject.Hit()
 		p.probe(p.match + 1)
 		return
 	case b.PrevIndex <= p.match:
-		r.trace(sendsLogAgain, p.id, p.match)
+		r.trace(resendsLog, p.id, p.match)
 		r.send(p.id, Heartbeat{Round: r.lead.round, SentAt: r.now, Commit: min(p.match, r.log.commit)})
 		p.match = 0
 	}
@@ -256,16 +256,16 @@ type progress struct {
 	match Index // its log is durable and the same as here up to match (raft figure 2, matchIndex)
 	next  Index // the next entry to send (nextIndex); above match
 
-	missing Index // where the log ended at the peer's last rejection; 0 once it has all up to there
-	told    Index // it was told that its entries up to here are committed
-	waiting bool  // probing: a request is not answered yet
-	window  window
-	sending *outgoing // sendingSnapshot: the snapshot
+	missing    Index // where the log ended at the peer's last rejection; 0 once it has all up to there
+	sentCommit Index // it was told that its entries up to here are committed
+	waiting    bool  // probing: a request is not answered yet
+	window     window
+	sending    *outgoingSnapshot // sendingSnapshot: the snapshot
 
-	sentAt     time.Duration // when the last AppendRequest or SnapshotPart was sent
-	heard      time.Duration // when it was last heard from
-	acked      uint64        // the newest heartbeat round that it answered
-	ackedSince time.Duration // when the newest heartbeat that it answered was sent, or longAgo
+	sentAt      time.Duration // when the last AppendRequest or SnapshotPart was sent
+	lastHeard   time.Duration // when it was last heard from
+	ackedRound  uint64        // the newest heartbeat round that it answered
+	ackedSentAt time.Duration // when the newest heartbeat that it answered was sent, or longAgo
 }
 
 // probe starts to look for the place where the logs agree. It begins at next.
@@ -274,15 +274,15 @@ func (p *progress) probe(next Index) {
 	p.window, p.sending = window{}, nil
 }
 
-// agree records that the follower's log is durable and the same up to match.
-func (p *progress) agree(match Index) {
+// updateMatch records that the follower's log is durable and the same up to match.
+func (p *progress) updateMatch(match Index) {
 	p.match = max(p.match, match)
 	if p.match >= p.missing {
 		p.missing = 0
 	}
-	p.window.answered(p.match)
-	found := p.state == probing && match+1 >= p.next || p.state == sendingSnapshot && match >= p.sending.meta.Index
-	if found {
+	p.window.release(p.match)
+	canReplicate := p.state == probing && match+1 >= p.next || p.state == sendingSnapshot && match >= p.sending.meta.Index
+	if canReplicate {
 		p.state, p.waiting, p.sending = replicating, false, nil
 		p.next = p.match + 1
 	}
@@ -291,8 +291,8 @@ func (p *progress) agree(match Index) {
 
 // window limits the requests with entries that one follower has not answered yet.
 type window struct {
-	out   []inFlight // in the order of the log
-	bytes int
+	requests []inFlight // in the order of the log
+	bytes    int
 }
 
 // inFlight is such a request.
@@ -302,20 +302,20 @@ type inFlight struct {
 }
 
 func (w *window) full(c *Config) bool {
-	return len(w.out) >= c.MaxInflight || w.bytes >= c.MaxInflightBytes
+	return len(w.requests) >= c.MaxInflight || w.bytes >= c.MaxInflightBytes
 }
 
-func (w *window) sent(last Index, bytes int) {
-	w.out = append(w.out, inFlight{last: last, bytes: bytes})
+func (w *window) add(last Index, bytes int) {
+	w.requests = append(w.requests, inFlight{last: last, bytes: bytes})
 	w.bytes += bytes
 }
 
-// answered removes the requests whose entries the follower has acknowledged.
-func (w *window) answered(match Index) {
+// release removes the requests whose entries the follower has acknowledged.
+func (w *window) release(match Index) {
 	n := 0
-	for n < len(w.out) && w.out[n].last <= match {
-		w.bytes -= w.out[n].bytes
+	for n < len(w.requests) && w.requests[n].last <= match {
+		w.bytes -= w.requests[n].bytes
 		n++
 	}
-	w.out = append(w.out[:0], w.out[n:]...)
+	w.requests = append(w.requests[:0], w.requests[n:]...)
 }

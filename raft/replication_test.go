@@ -7,7 +7,7 @@ import (
 
 // An append may begin before the end of the follower's snapshot. The follower
 // then takes the entries that are new.
-func TestAppendMayBeginBeforeTheSnapshotEnds(t *testing.T) {
+func TestAppendMayOverlapSnapshot(t *testing.T) {
 	for _, tc := range []struct {
 		prev Index
 		new  []Term
@@ -23,13 +23,13 @@ func TestAppendMayBeginBeforeTheSnapshotEnds(t *testing.T) {
 			st.Hard.Term = 2
 		})
 		t.Logf("%+v", tc)
-		expect(t, c.deliver("n2", 2, AppendRequest{PrevIndex: tc.prev, PrevTerm: 1 + Term(tc.prev/3), Entries: entries(tc.prev+1, tc.new...)}), tc.want)
+		expectMessages(t, c.deliver("n2", 2, AppendRequest{PrevIndex: tc.prev, PrevTerm: 1 + Term(tc.prev/3), Entries: entries(tc.prev+1, tc.new...)}), tc.want)
 	}
 }
 
 // A late answer describes the past. It must not change what the leader has
 // learned since.
-func TestLateAnswersChangeNothing(t *testing.T) {
+func TestDelayedResponsesAreIgnored(t *testing.T) {
 	for _, b := range []Body{
 		AppendAccept{Match: 1},
 		AppendAccept{Match: 99}, // beyond the end of the log
@@ -50,12 +50,12 @@ func TestLateAnswersChangeNothing(t *testing.T) {
 // A follower rejects entries that it has acknowledged. Either the rejection is
 // late, or the follower has lost its log. The leader asks again, and believes a
 // second rejection.
-func TestLeaderAsksAgainAfterALateRejection(t *testing.T) {
+func TestLeaderProbesAgainAfterDelayedRejection(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	match, term := c.LastIndex(), c.Term()
-	ask := AppendRequest{PrevIndex: match, PrevTerm: term, Commit: match}
-	expect(t, c.deliver("n2", term, AppendReject{PrevIndex: 1, HintIndex: 1}), ask)
-	expect(t, c.deliver("n2", term, AppendReject{PrevIndex: 1, HintIndex: 1})) // late again
+	probe := AppendRequest{PrevIndex: match, PrevTerm: term, Commit: match}
+	expectMessages(t, c.deliver("n2", term, AppendReject{PrevIndex: 1, HintIndex: 1}), probe)
+	expectMessages(t, c.deliver("n2", term, AppendReject{PrevIndex: 1, HintIndex: 1})) // late again
 	if p := c.lead.peer("n2"); p.match != match {
 		t.Errorf("a late rejection takes back the match of %d: it is %d", match, p.match)
 	}
@@ -126,7 +126,7 @@ func TestAppendsAreLimitedInBytes(t *testing.T) {
 }
 
 // The requests that a follower has not answered are limited in bytes, too.
-func TestUnansweredAppendsAreLimitedInBytes(t *testing.T) {
+func TestInflightAppendsAreLimitedInBytes(t *testing.T) {
 	c := newCore(t, func(cfg *Config, _ *Stored) { cfg.MaxAppendBytes, cfg.MaxInflightBytes = 1, 200 }, 1).makeLeader()
 	var cmds [][]byte
 	for range 10 {
@@ -152,7 +152,7 @@ func TestLateSnapshotChangesNothing(t *testing.T) {
 	c.deliver("n2", 1, AppendRequest{PrevIndex: 5, PrevTerm: 1, Commit: 5})
 	before := c.Status().String()
 	meta := SnapshotMeta{Index: 3, Term: 1, Config: configOf("n1", "n2", "n3")}
-	expect(t, c.deliver("n2", 1, SnapshotPart{Meta: meta, Last: true}), AppendAccept{Match: 5})
+	expectMessages(t, c.deliver("n2", 1, SnapshotPart{Meta: meta, Last: true}), AppendAccept{Match: 5})
 	if after := c.Status().String(); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)
 	}
@@ -174,7 +174,7 @@ func TestOneWriteIsAcknowledgedOnce(t *testing.T) {
 		t.Fatalf("said %v, wrote %v", e.Messages, e.Write.Entries)
 	}
 	c.Persisted(c.now, e.Write.ID)
-	expect(t, c.flush(), AppendAccept{Match: 4})
+	expectMessages(t, c.flush(), AppendAccept{Match: 4})
 }
 
 // After the answer to a heartbeat, the leader asks again about an unanswered
@@ -185,17 +185,17 @@ func TestHeartbeatAckRepeatsOnlyOlderAppends(t *testing.T) {
 	c.now = c.Deadline()
 	c.Tick(c.now)
 	c.flush()
-	old := c.now
+	firstSentAt := c.now
 	c.now += 1000
 	if _, _, err := c.Propose(c.now, [][]byte{[]byte("a")}); err != nil {
 		t.Fatal(err)
 	}
 	c.flush()
-	expect(t, c.deliver("n2", 2, HeartbeatAck{Round: 1, SentAt: old}))
+	expectMessages(t, c.deliver("n2", 2, HeartbeatAck{Round: 1, SentAt: firstSentAt}))
 	c.now = c.Deadline()
 	c.Tick(c.now)
 	c.flush()
-	expect(t, c.deliver("n2", 2, HeartbeatAck{Round: 2, SentAt: c.now}), AppendRequest{PrevIndex: 3, PrevTerm: 2, Commit: 2})
+	expectMessages(t, c.deliver("n2", 2, HeartbeatAck{Round: 2, SentAt: c.now}), AppendRequest{PrevIndex: 3, PrevTerm: 2, Commit: 2})
 }
 
 // Another leader's entries replace those of a write that is not durable yet.

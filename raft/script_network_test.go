@@ -13,13 +13,13 @@ import (
 // win n1 from=n2,n3: n1 times out and asks for votes. Only the named servers,
 // or all, get the request. The messages that n1 sends as leader stay in the
 // network.
-func (c *scripted) win(cmd script.Command) {
+func (c *scriptCluster) win(cmd script.Command) {
 	c.quiet = true
 	m := c.member(cmd)
 	c.timeout(cmd)
 	c.drain(m)
-	for asked := true; asked; {
-		asked = false
+	for delivered := true; delivered; {
+		delivered = false
 		for _, msg := range c.takeVotes() {
 			voter := msg.To
 			if voter == m.id {
@@ -27,7 +27,7 @@ func (c *scripted) win(cmd script.Command) {
 			}
 			if !cmd.Has("from") || slices.Contains(strings.Split(cmd.Named["from"], ","), string(voter)) {
 				c.receive(msg)
-				asked = true
+				delivered = true
 			}
 		}
 	}
@@ -40,7 +40,7 @@ func (c *scripted) win(cmd script.Command) {
 
 // takeVotes removes the messages about elections from the network and returns
 // them.
-func (c *scripted) takeVotes() (votes []Message) {
+func (c *scriptCluster) takeVotes() (votes []Message) {
 	c.network = slices.DeleteFunc(c.network, func(m Message) bool {
 		switch m.Body.(type) {
 		case VoteRequest, VoteResponse, StaleTerm:
@@ -56,7 +56,7 @@ func (c *scripted) takeVotes() (votes []Message) {
 // others. "n1->n2" names the messages from n1 to n2, "n1->*" all from n1,
 // "*->n1" all to n1, and "n1" both. Several arguments name the messages of
 // each. type=vote keeps only those whose text begins with "vote".
-func (c *scripted) matching(cmd script.Command) (named, others []Message) {
+func (c *scriptCluster) matching(cmd script.Command) (selected, others []Message) {
 	for _, m := range c.network {
 		ok := len(cmd.Args) == 0
 		for _, a := range cmd.Args {
@@ -68,27 +68,27 @@ func (c *scripted) matching(cmd script.Command) (named, others []Message) {
 			ok = ok || (from == "*" || from == string(m.From)) && (to == "*" || to == string(m.To))
 		}
 		if ok && strings.HasPrefix(fmt.Sprint(m.Body), cmd.Named["type"]) {
-			named = append(named, m)
+			selected = append(selected, m)
 		} else {
 			others = append(others, m)
 		}
 	}
-	return named, others
+	return selected, others
 }
 
 // deliver: delivers the named messages, in order. With times=2 it then delivers
 // the messages that followed from them, and so on.
-func (c *scripted) deliver(cmd script.Command) {
+func (c *scriptCluster) deliver(cmd script.Command) {
 	for range cmd.Int("times", 1) {
-		var named []Message
-		named, c.network = c.matching(cmd)
-		for _, m := range named {
+		var selected []Message
+		selected, c.network = c.matching(cmd)
+		for _, m := range selected {
 			c.receive(m)
 		}
 	}
 }
 
-func (c *scripted) receive(m Message) {
+func (c *scriptCluster) receive(m Message) {
 	to := c.members[m.To]
 	if to == nil || to.raft == nil {
 		return
@@ -98,24 +98,24 @@ func (c *scripted) receive(m Message) {
 }
 
 // drop: the named messages are lost.
-func (c *scripted) drop(cmd script.Command) {
-	var named []Message
-	named, c.network = c.matching(cmd)
-	for _, m := range named {
+func (c *scriptCluster) drop(cmd script.Command) {
+	var selected []Message
+	selected, c.network = c.matching(cmd)
+	for _, m := range selected {
 		c.printf("lost: %v", m)
 	}
 }
 
 // duplicate: adds a copy of each named message to the network.
-func (c *scripted) duplicate(cmd script.Command) {
-	named, _ := c.matching(cmd)
-	c.network = append(c.network, named...)
+func (c *scriptCluster) duplicate(cmd script.Command) {
+	selected, _ := c.matching(cmd)
+	c.network = append(c.network, selected...)
 }
 
 // settle: delivers all messages, and those that follow from them, until none is
 // left. With without=n3 (or n1->n3) such messages are lost instead. With
 // hold=timeout-now the messages whose text begins so stay in the network.
-func (c *scripted) settle(cmd script.Command) {
+func (c *scriptCluster) settle(cmd script.Command) {
 	without := script.Command{Args: strings.Split(cmd.Named["without"], ",")}
 	hold := script.Command{Named: map[string]string{"type": cmd.Named["hold"]}}
 	var held []Message
@@ -133,7 +133,7 @@ func (c *scripted) settle(cmd script.Command) {
 	c.network = held
 }
 
-func (c *scripted) settleAll() {
+func (c *scriptCluster) settleAll() {
 	for _, id := range c.order {
 		c.drain(c.members[id])
 	}

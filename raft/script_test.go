@@ -11,28 +11,28 @@ import (
 
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		c := &scripted{t: t, members: map[NodeID]*member{}, ahead: map[NodeID]time.Duration{}}
+		c := &scriptCluster{t: t, members: map[NodeID]*member{}, clockOffset: map[NodeID]time.Duration{}}
 		return c.run
 	})
 }
 
-// scripted is a cluster that a script controls. After each command the servers'
+// scriptCluster is a cluster that a script controls. After each command the servers'
 // effects are carried out, with two exceptions. Messages wait until a command
 // delivers them, and writes to a slow disk wait for the command persist.
-type scripted struct {
-	t       *testing.T
-	now     time.Duration
-	ahead   map[NodeID]time.Duration // how much a server's clock is fast
-	order   []NodeID
-	members map[NodeID]*member
-	network []Message
-	seeds   uint64
-	out     strings.Builder
-	quiet   bool
+type scriptCluster struct {
+	t           *testing.T
+	now         time.Duration
+	clockOffset map[NodeID]time.Duration // how much a server's clock is fast
+	order       []NodeID
+	members     map[NodeID]*member
+	network     []Message
+	lastSeed    uint64
+	out         strings.Builder
+	quiet       bool
 }
 
 // run carries out one command and returns what happened.
-func (c *scripted) run(cmd script.Command) string {
+func (c *scriptCluster) run(cmd script.Command) string {
 	c.out.Reset()
 	c.quiet = cmd.Named["quiet"] == "yes"
 	verb, ok := scriptVerbs[cmd.Verb]
@@ -46,54 +46,54 @@ func (c *scripted) run(cmd script.Command) string {
 	return c.out.String()
 }
 
-var scriptVerbs = map[string]func(*scripted, script.Command){}
+var scriptVerbs = map[string]func(*scriptCluster, script.Command){}
 
 func init() {
-	scriptVerbs = map[string]func(*scripted, script.Command){
-		"nodes":     (*scripted).nodes,
-		"bootstrap": (*scripted).bootstrap,
-		"withdraw":  (*scripted).withdraw,
-		"elect":     (*scripted).elect,
-		"win":       (*scripted).win,
-		"timeout":   (*scripted).timeout,
-		"heartbeat": (*scripted).heartbeat,
-		"impatient": (*scripted).impatient,
-		"advance":   (*scripted).advance,
-		"pass":      (*scripted).pass,
-		"deliver":   (*scripted).deliver,
-		"drop":      (*scripted).drop,
-		"duplicate": (*scripted).duplicate,
-		"settle":    (*scripted).settle,
-		"persist":   (*scripted).persist,
-		"slow":      (*scripted).slow,
-		"propose":   (*scripted).propose,
-		"read":      (*scripted).read,
-		"change":    (*scripted).change,
-		"transfer":  (*scripted).transfer,
-		"compact":   (*scripted).compact,
-		"crash":     (*scripted).crash,
-		"restart":   (*scripted).restart,
-		"wipe":      (*scripted).wipe,
-		"backup":    (*scripted).backup,
-		"rewind":    (*scripted).rewind,
-		"recover":   (*scripted).recover,
-		"force":     (*scripted).force,
-		"logs":      (*scripted).logs,
-		"roles":     (*scripted).roles,
-		"status":    (*scripted).status,
-		"lease":     (*scripted).lease,
-		"applied":   (*scripted).applied,
-		"network":   (*scripted).showNetwork,
+	scriptVerbs = map[string]func(*scriptCluster, script.Command){
+		"nodes":     (*scriptCluster).nodes,
+		"bootstrap": (*scriptCluster).bootstrap,
+		"withdraw":  (*scriptCluster).withdraw,
+		"elect":     (*scriptCluster).elect,
+		"win":       (*scriptCluster).win,
+		"timeout":   (*scriptCluster).timeout,
+		"heartbeat": (*scriptCluster).heartbeat,
+		"impatient": (*scriptCluster).impatient,
+		"advance":   (*scriptCluster).advance,
+		"pass":      (*scriptCluster).pass,
+		"deliver":   (*scriptCluster).deliver,
+		"drop":      (*scriptCluster).drop,
+		"duplicate": (*scriptCluster).duplicate,
+		"settle":    (*scriptCluster).settle,
+		"persist":   (*scriptCluster).persist,
+		"slow":      (*scriptCluster).slow,
+		"propose":   (*scriptCluster).propose,
+		"read":      (*scriptCluster).read,
+		"change":    (*scriptCluster).change,
+		"transfer":  (*scriptCluster).transfer,
+		"compact":   (*scriptCluster).compact,
+		"crash":     (*scriptCluster).crash,
+		"restart":   (*scriptCluster).restart,
+		"wipe":      (*scriptCluster).wipe,
+		"backup":    (*scriptCluster).backup,
+		"rewind":    (*scriptCluster).rewind,
+		"recover":   (*scriptCluster).recover,
+		"force":     (*scriptCluster).force,
+		"logs":      (*scriptCluster).logs,
+		"roles":     (*scriptCluster).roles,
+		"status":    (*scriptCluster).status,
+		"lease":     (*scriptCluster).lease,
+		"applied":   (*scriptCluster).applied,
+		"network":   (*scriptCluster).showNetwork,
 	}
 }
 
-func (c *scripted) printf(format string, args ...any) {
+func (c *scriptCluster) printf(format string, args ...any) {
 	if !c.quiet {
 		fmt.Fprintf(&c.out, format+"\n", args...)
 	}
 }
 
-func (c *scripted) member(cmd script.Command) *member {
+func (c *scriptCluster) member(cmd script.Command) *member {
 	m := c.members[NodeID(cmd.Arg(0))]
 	if m == nil {
 		c.t.Fatalf("%s: no server %q", cmd.Pos, cmd.Arg(0))
@@ -102,17 +102,17 @@ func (c *scripted) member(cmd script.Command) *member {
 }
 
 // clock returns the server's own time.
-func (c *scripted) clock(m *member) time.Duration { return c.now + c.ahead[m.id] }
+func (c *scriptCluster) clock(m *member) time.Duration { return c.now + c.clockOffset[m.id] }
 
 // drain carries out a server's effects and prints them.
-func (c *scripted) drain(m *member) {
+func (c *scriptCluster) drain(m *member) {
 	for m.raft != nil && m.raft.HasEffects() {
 		e := m.drain(c.clock(m))
 		for _, msg := range e.Messages {
 			c.printf("  %v", msg)
 		}
 		c.network = append(c.network, e.Messages...)
-		if e.Write != nil && m.slow {
+		if e.Write != nil && m.slowDisk {
 			c.printf("  %s writes %s", m.id, describeWrite(e.Write))
 		}
 		if e.Restore != nil {
@@ -128,7 +128,7 @@ func (c *scripted) drain(m *member) {
 				c.printf("  %s read %d at %d", m.id, read.ID, read.Index)
 			}
 		}
-		for len(m.writes) > 0 && !m.slow {
+		for len(m.writes) > 0 && !m.slowDisk {
 			m.persist(c.clock(m))
 		}
 	}

@@ -16,12 +16,12 @@ import (
 // these terms. The first entry is a configuration with all the servers, or with
 // voters=... . term=3 and vote=n2 set the hard state. Without any of these a
 // server is a newcomer.
-func (c *scripted) nodes(cmd script.Command) {
-	voters := ids(cmd.Args)
+func (c *scriptCluster) nodes(cmd script.Command) {
+	voters := nodeIDs(cmd.Args)
 	if cmd.Has("voters") {
-		voters = ids(strings.Split(cmd.Named["voters"], ","))
+		voters = nodeIDs(strings.Split(cmd.Named["voters"], ","))
 	}
-	for _, id := range ids(cmd.Args) {
+	for _, id := range nodeIDs(cmd.Args) {
 		m := newMember(id, Config{
 			ElectionTimeoutMin:  100 * time.Millisecond,
 			ElectionTimeoutMax:  200 * time.Millisecond,
@@ -56,14 +56,14 @@ func (c *scripted) nodes(cmd script.Command) {
 	}
 }
 
-func (c *scripted) start(m *member) {
-	c.seeds++
-	if err := m.start(c.clock(m), c.seeds); err != nil {
+func (c *scriptCluster) start(m *member) {
+	c.lastSeed++
+	if err := m.start(c.clock(m), c.lastSeed); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-func ids(words []string) []NodeID {
+func nodeIDs(words []string) []NodeID {
 	var out []NodeID
 	for _, w := range words {
 		if w != "" {
@@ -74,48 +74,48 @@ func ids(words []string) []NodeID {
 }
 
 // bootstrap n1 n2 n3: n1 founds a cluster of the three, or of voters=... .
-func (c *scripted) bootstrap(cmd script.Command) {
+func (c *scriptCluster) bootstrap(cmd script.Command) {
 	m := c.member(cmd)
 	cluster := ClusterID(cmd.Int("cluster", 1))
 	voters := cmd.Args
 	if cmd.Has("voters") {
 		voters = strings.Split(cmd.Named["voters"], ",")
 	}
-	if err := m.raft.Bootstrap(c.clock(m), cluster, configOf(ids(voters)...)); err != nil {
+	if err := m.raft.Bootstrap(c.clock(m), cluster, configOf(nodeIDs(voters)...)); err != nil {
 		c.printf("%v", err)
 	}
 }
 
 // withdraw n1: n1 lets another server found the cluster.
-func (c *scripted) withdraw(cmd script.Command) {
+func (c *scriptCluster) withdraw(cmd script.Command) {
 	m := c.member(cmd)
 	m.raft.Withdraw(c.clock(m))
 }
 
 // timeout n1: moves the clock past n1's deadline, and so far that the others
 // may vote again. Only n1 gets a Tick.
-func (c *scripted) timeout(cmd script.Command) {
+func (c *scriptCluster) timeout(cmd script.Command) {
 	m := c.member(cmd)
-	c.now = max(c.now+m.cfg.ElectionTimeoutMax, m.raft.Deadline()-c.ahead[m.id])
+	c.now = max(c.now+m.cfg.ElectionTimeoutMax, m.raft.Deadline()-c.clockOffset[m.id])
 	m.raft.Tick(c.clock(m))
 }
 
 // heartbeat n1: moves the clock to n1's next deadline.
-func (c *scripted) heartbeat(cmd script.Command) {
+func (c *scriptCluster) heartbeat(cmd script.Command) {
 	m := c.member(cmd)
-	c.now = max(c.now, m.raft.Deadline()-c.ahead[m.id])
+	c.now = max(c.now, m.raft.Deadline()-c.clockOffset[m.id])
 	m.raft.Tick(c.clock(m))
 }
 
 // impatient n1: moves only n1's clock to its next deadline.
-func (c *scripted) impatient(cmd script.Command) {
+func (c *scriptCluster) impatient(cmd script.Command) {
 	m := c.member(cmd)
-	c.ahead[m.id] += max(0, m.raft.Deadline()-c.clock(m))
+	c.clockOffset[m.id] += max(0, m.raft.Deadline()-c.clock(m))
 	m.raft.Tick(c.clock(m))
 }
 
 // advance 10ms: moves the clock. No server gets a Tick.
-func (c *scripted) advance(cmd script.Command) {
+func (c *scriptCluster) advance(cmd script.Command) {
 	d, err := time.ParseDuration(cmd.Arg(0))
 	if err != nil {
 		c.t.Fatalf("%s: %v", cmd.Pos, err)
@@ -125,7 +125,7 @@ func (c *scripted) advance(cmd script.Command) {
 
 // pass 300ms: lets time pass. Each server does what is due, and messages are
 // delivered at once. It prints nothing. without= and hold= work as in settle.
-func (c *scripted) pass(cmd script.Command) {
+func (c *scriptCluster) pass(cmd script.Command) {
 	d, err := time.ParseDuration(cmd.Arg(0))
 	if err != nil {
 		c.t.Fatalf("%s: %v", cmd.Pos, err)
@@ -135,7 +135,7 @@ func (c *scripted) pass(cmd script.Command) {
 		next := end
 		for _, m := range c.running(script.Command{}) {
 			if d := m.raft.Deadline(); d != Never {
-				next = min(next, max(c.now, d-c.ahead[m.id]))
+				next = min(next, max(c.now, d-c.clockOffset[m.id]))
 			}
 		}
 		c.now = next
@@ -150,7 +150,7 @@ func (c *scripted) pass(cmd script.Command) {
 
 // elect n1: n1 times out, and all messages that follow are delivered. It prints
 // only the result.
-func (c *scripted) elect(cmd script.Command) {
+func (c *scriptCluster) elect(cmd script.Command) {
 	c.quiet = true
 	c.timeout(cmd)
 	c.settleAll()
@@ -161,10 +161,10 @@ func (c *scripted) elect(cmd script.Command) {
 
 // slow n1: n1's writes wait for persist. slow n1 off: they are durable at once
 // again.
-func (c *scripted) slow(cmd script.Command) { c.member(cmd).slow = cmd.Arg(1) != "off" }
+func (c *scriptCluster) slow(cmd script.Command) { c.member(cmd).slowDisk = cmd.Arg(1) != "off" }
 
 // persist n1: makes all of n1's writes durable, or with n=1 only the first.
-func (c *scripted) persist(cmd script.Command) {
+func (c *scriptCluster) persist(cmd script.Command) {
 	m := c.member(cmd)
 	for range cmd.Int("n", len(m.writes)) {
 		m.persist(c.clock(m))
@@ -172,7 +172,7 @@ func (c *scripted) persist(cmd script.Command) {
 }
 
 // propose n1 a b: proposes commands.
-func (c *scripted) propose(cmd script.Command) {
+func (c *scriptCluster) propose(cmd script.Command) {
 	var cmds [][]byte
 	for _, a := range cmd.Args[1:] {
 		cmds = append(cmds, []byte(a))
@@ -184,7 +184,7 @@ func (c *scripted) propose(cmd script.Command) {
 }
 
 // read n1 7: begins read 7, with mode=lease by the lease.
-func (c *scripted) read(cmd script.Command) {
+func (c *scriptCluster) read(cmd script.Command) {
 	m := c.member(cmd)
 	for _, a := range cmd.Args[1:] {
 		id, _ := strconv.Atoi(a)
@@ -199,17 +199,17 @@ func (c *scripted) read(cmd script.Command) {
 }
 
 // change n1 voters=n1,n2 learners=n3: changes the members.
-func (c *scripted) change(cmd script.Command) {
+func (c *scriptCluster) change(cmd script.Command) {
 	m := c.member(cmd)
-	target := configOf(ids(strings.Split(cmd.Named["voters"], ","))...)
-	target.Learners = peersOf(ids(strings.Split(cmd.Named["learners"], ","))...)
+	target := configOf(nodeIDs(strings.Split(cmd.Named["voters"], ","))...)
+	target.Learners = peersOf(nodeIDs(strings.Split(cmd.Named["learners"], ","))...)
 	if _, _, err := m.raft.ChangeMembers(c.clock(m), target); err != nil {
 		c.printf("%v", err)
 	}
 }
 
 // transfer n1 n2: n1 hands the leadership over to n2.
-func (c *scripted) transfer(cmd script.Command) {
+func (c *scriptCluster) transfer(cmd script.Command) {
 	m := c.member(cmd)
 	if err := m.raft.Transfer(c.clock(m), NodeID(cmd.Arg(1))); err != nil {
 		c.printf("%v", err)
@@ -217,49 +217,49 @@ func (c *scripted) transfer(cmd script.Command) {
 }
 
 // compact n1: n1 takes a snapshot of its state machine.
-func (c *scripted) compact(cmd script.Command) {
+func (c *scriptCluster) compact(cmd script.Command) {
 	if err := c.member(cmd).compact(c.clock(c.member(cmd))); err != nil {
 		c.printf("%v", err)
 	}
 }
 
 // crash n1: stops n1. Everything that was not durable is lost.
-func (c *scripted) crash(cmd script.Command) { c.member(cmd).crash() }
+func (c *scriptCluster) crash(cmd script.Command) { c.member(cmd).crash() }
 
 // restart n1: n1 starts again with what is on its disk.
-func (c *scripted) restart(cmd script.Command) {
+func (c *scriptCluster) restart(cmd script.Command) {
 	m := c.member(cmd)
 	m.crash()
 	c.start(m)
 }
 
 // wipe n1: n1 starts again with an empty disk and its old ID.
-func (c *scripted) wipe(cmd script.Command) {
+func (c *scriptCluster) wipe(cmd script.Command) {
 	m := c.member(cmd)
 	m.crash()
-	m.disk, m.state = Stored{}, nil
+	m.disk, m.snapshotData = Stored{}, nil
 	c.start(m)
 }
 
 // backup n1: copies n1's disk.
-func (c *scripted) backup(cmd script.Command) {
+func (c *scriptCluster) backup(cmd script.Command) {
 	m := c.member(cmd)
-	m.backup, m.backupState = m.disk, m.state
+	m.backup, m.backupSnapshotData = m.disk, m.snapshotData
 }
 
 // rewind n1: n1 starts again with the copy that backup made.
-func (c *scripted) rewind(cmd script.Command) {
+func (c *scriptCluster) rewind(cmd script.Command) {
 	m := c.member(cmd)
 	m.crash()
-	m.disk, m.state = m.backup, m.backupState
+	m.disk, m.snapshotData = m.backup, m.backupSnapshotData
 	c.start(m)
 }
 
 // recover n1 n1,n2: gives n1, which is down, a configuration of the remaining
 // n1 and n2.
-func (c *scripted) recover(cmd script.Command) {
+func (c *scriptCluster) recover(cmd script.Command) {
 	m := c.member(cmd)
-	w, err := Recover(m.disk, configOf(ids(strings.Split(cmd.Arg(1), ","))...))
+	w, err := Recover(m.disk, configOf(nodeIDs(strings.Split(cmd.Arg(1), ","))...))
 	if err != nil {
 		c.printf("%v", err)
 		return
@@ -272,17 +272,17 @@ func (c *scripted) recover(cmd script.Command) {
 }
 
 // force n1 n1,n2 at=5000: the running n1 begins a new epoch at that Unix time.
-func (c *scripted) force(cmd script.Command) {
+func (c *scriptCluster) force(cmd script.Command) {
 	m := c.member(cmd)
 	unix, _ := strconv.ParseInt(cmd.Named["at"], 10, 64)
-	if err := m.raft.Recover(c.clock(m), configOf(ids(strings.Split(cmd.Arg(1), ","))...), m.raft.NextEpoch(0, unix)); err != nil {
+	if err := m.raft.Recover(c.clock(m), configOf(nodeIDs(strings.Split(cmd.Arg(1), ","))...), m.raft.NextEpoch(0, unix)); err != nil {
 		c.printf("%v", err)
 	}
 }
 
 // running returns the running servers among those that the command names, or
 // among all.
-func (c *scripted) running(cmd script.Command) []*member {
+func (c *scriptCluster) running(cmd script.Command) []*member {
 	var out []*member
 	for _, id := range c.order {
 		if m := c.members[id]; m.raft != nil && (len(cmd.Args) == 0 || slices.Contains(cmd.Args, string(id))) {
@@ -294,7 +294,7 @@ func (c *scripted) running(cmd script.Command) []*member {
 
 // logs: shows the terms of all logs, as the paper draws them. A bar follows the
 // last committed entry.
-func (c *scripted) logs(cmd script.Command) {
+func (c *scriptCluster) logs(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		var b strings.Builder
 		if m.raft.log.base > 0 {
@@ -313,7 +313,7 @@ func (c *scripted) logs(cmd script.Command) {
 }
 
 // roles: shows each server's role, term, vote, leader and log on one line.
-func (c *scripted) roles(cmd script.Command) {
+func (c *scriptCluster) roles(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		r := m.raft
 		role, vote := r.Role().String(), r.hard.Vote
@@ -326,20 +326,20 @@ func (c *scripted) roles(cmd script.Command) {
 }
 
 // status n1: shows n1's Status.
-func (c *scripted) status(cmd script.Command) { c.printf("%v", c.member(cmd).raft.Status()) }
+func (c *scriptCluster) status(cmd script.Command) { c.printf("%v", c.member(cmd).raft.Status()) }
 
 // lease n1: shows how much longer n1's lease lasts.
-func (c *scripted) lease(cmd script.Command) {
+func (c *scriptCluster) lease(cmd script.Command) {
 	m := c.member(cmd)
-	if left := m.raft.LeaseUntil() - c.clock(m); left > 0 {
-		c.printf("%v", left)
+	if remaining := m.raft.LeaseUntil() - c.clock(m); remaining > 0 {
+		c.printf("%v", remaining)
 	} else {
 		c.printf("none")
 	}
 }
 
 // applied: shows the commands that each server has applied.
-func (c *scripted) applied(cmd script.Command) {
+func (c *scriptCluster) applied(cmd script.Command) {
 	for _, m := range c.running(cmd) {
 		var words []string
 		for _, e := range m.applied {
@@ -352,7 +352,7 @@ func (c *scripted) applied(cmd script.Command) {
 }
 
 // network: shows the messages that are not delivered yet.
-func (c *scripted) showNetwork(script.Command) {
+func (c *scriptCluster) showNetwork(script.Command) {
 	for _, m := range c.network {
 		c.printf("%v", m)
 	}

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// outgoing is a snapshot that a leader sends to one follower, part by part.
-type outgoing struct {
+// outgoingSnapshot is a snapshot that a leader sends to one follower, part by part.
+type outgoingSnapshot struct {
 	meta    SnapshotMeta
 	offset  uint64 // what the follower has
 	reading bool   // the driver was asked for the part at offset
-	out     bool   // the part at offset was sent
+	sent    bool   // the part at offset was sent
 }
 
-// incoming is a snapshot that a follower receives.
-type incoming struct {
+// incomingSnapshot is a snapshot that a follower receives.
+type incomingSnapshot struct {
 	from     NodeID
 	term     Term // of the leader
 	meta     SnapshotMeta
@@ -26,9 +26,9 @@ type incoming struct {
 // not durable here yet, or is covered by the newest snapshot.
 func (r *Raft) SnapshotMeta(index Index) (SnapshotMeta, error) {
 	term, ok := r.log.term(index)
-	if !ok || index <= r.snapshot.Index || index > min(r.log.handed, r.log.stable) {
+	if !ok || index <= r.snapshot.Index || index > min(r.log.delivered, r.log.stable) {
 		return SnapshotMeta{}, fmt.Errorf("snapshot at %d, applied up to %d, durable up to %d, newest at %d: %w",
-			index, r.log.handed, r.log.stable, r.snapshot.Index, ErrSnapshotIndex)
+			index, r.log.delivered, r.log.stable, r.snapshot.Index, ErrSnapshotIndex)
 	}
 	return SnapshotMeta{Index: index, Term: term, Config: r.members.at(index).Clone()}, nil
 }
@@ -39,17 +39,17 @@ func (r *Raft) SnapshotMeta(index Index) (SnapshotMeta, error) {
 // before FirstIndex from its disk. Compact ignores a snapshot that is older
 // than the newest: a received one has overtaken it.
 func (r *Raft) Compact(now time.Duration, meta SnapshotMeta) {
-	r.advance(now)
+	r.advanceClock(now)
 	if meta.Index <= r.snapshot.Index || !r.log.matches(meta.Index, meta.Term) {
 		return
 	}
-	r.rememberFork()
+	r.recordFork()
 	r.snapshot = meta
 	r.members.compact(meta.Index)
-	keep := r.log.keepFrom(meta.Index, r.cfg.KeepEntries, r.cfg.KeepBytes)
+	keep := r.log.compactionBase(meta.Index, r.cfg.KeepEntries, r.cfg.KeepBytes)
 	if needed := r.neededAfter(); needed < keep {
 		keepsLogForFollower.Hit()
-		keep = r.log.keepFrom(keep, int(keep-needed), r.cfg.CatchUpBytes)
+		keep = r.log.compactionBase(keep, int(keep-needed), r.cfg.CatchUpBytes)
 	}
 	r.log.compact(keep)
 	r.trace(compacts, r.log.base)
@@ -71,36 +71,36 @@ func (r *Raft) neededAfter() Index {
 		return needed
 	}
 	for _, p := range r.lead.peers {
-		at, patience := p.match, r.cfg.ElectionTimeoutMax
+		index, timeout := p.match, r.cfg.ElectionTimeoutMax
 		if p.state == sendingSnapshot {
-			at, patience = p.sending.meta.Index, snapshotPatience*patience
+			index, timeout = p.sending.meta.Index, snapshotTimeoutFactor*timeout
 		}
-		if r.now-p.heard < patience {
-			needed = min(needed, at)
+		if r.now-p.lastHeard < timeout {
+			needed = min(needed, index)
 		}
 	}
 	return needed
 }
 
-// snapshotPatience is how many election timeouts a follower may be silent while
+// snapshotTimeoutFactor is how many election timeouts a follower may be silent while
 // it receives a snapshot. After that the leader no longer keeps the log for it.
 // The time is long because the follower would have to load a whole snapshot
 // again.
-const snapshotPatience = 10
+const snapshotTimeoutFactor = 10
 
 // sendSnapshot begins to send the newest snapshot to a peer that needs entries
 // which are gone.
 func (r *Raft) sendSnapshot(p *progress) {
 	r.trace(sendsSnapshot, r.snapshot.Index, r.snapshot.Term, p.id)
 	p.state, p.waiting, p.window = sendingSnapshot, false, window{}
-	p.sending = &outgoing{meta: r.snapshot}
-	r.readSnapshot(p)
+	p.sending = &outgoingSnapshot{meta: r.snapshot}
+	r.requestChunk(p)
 }
 
-// readSnapshot asks the driver for the next part, unless one is on its way.
-func (r *Raft) readSnapshot(p *progress) {
+// requestChunk asks the driver for the next part, unless one is on its way.
+func (r *Raft) requestChunk(p *progress) {
 	s := p.sending
-	if s.reading || s.out {
+	if s.reading || s.sent {
 		return
 	}
 	s.reading = true
@@ -113,7 +113,7 @@ func (r *Raft) readSnapshot(p *progress) {
 // replaced this one, or if this one ends before the offset. The leader then
 // starts again with the newest snapshot.
 func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, last bool, err error) {
-	r.advance(now)
+	r.advanceClock(now)
 	if r.role != Leader {
 		return
 	}
@@ -128,7 +128,7 @@ func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, l
 		p.sentAt = r.now
 		return
 	}
-	p.sending.reading, p.sending.out = false, true
+	p.sending.reading, p.sending.sent = false, true
 	p.sentAt = r.now
 	if read.Offset == 0 {
 		r.sendFork(p.id)
@@ -138,20 +138,20 @@ func (r *Raft) SnapshotData(now time.Duration, read SnapshotRead, data []byte, l
 
 // handleSnapshotAck goes on to the next part, or back to where the follower is.
 func (r *Raft) handleSnapshotAck(from NodeID, b SnapshotAck) {
-	p := r.heardFrom(from)
+	p := r.recordContact(from)
 	if p == nil || p.state != sendingSnapshot || p.sending.meta.Index != b.Index || p.sending.offset == b.Received {
 		return
 	}
-	p.sending.offset, p.sending.reading, p.sending.out = b.Received, false, false
+	p.sending.offset, p.sending.reading, p.sending.sent = b.Received, false, false
 }
 
 // retrySnapshot sends the part again that has not been answered for an
 // election timeout. The driver is asked for it once more, so that the core
 // keeps no copy.
 func (r *Raft) retrySnapshot(p *progress) {
-	if p.sending.out && r.now-p.sentAt >= r.cfg.ElectionTimeoutMax {
-		sendsPartAgain.Hit()
-		p.sending.out = false
+	if p.sending.sent && r.now-p.sentAt >= r.cfg.ElectionTimeoutMax {
+		resendsChunk.Hit()
+		p.sending.sent = false
 		r.lead.dirty = true
 	}
 }
@@ -160,7 +160,7 @@ func (r *Raft) retrySnapshot(p *progress) {
 // the snapshot takes the place of the log and the state machine, all at once;
 // until that write is durable, the old state is on disk, whole.
 func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
-	if !r.follow(from) || r.asksFirst() || !r.agreesOnCommitted(from, Position{b.Meta.Index, b.Meta.Term}) {
+	if !r.follow(from) || r.mustConfirmLeader() || !r.agreesOnCommitted(from, Position{b.Meta.Index, b.Meta.Term}) {
 		return
 	}
 	if b.Meta.Index <= r.log.commit {
@@ -183,12 +183,12 @@ func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
 	in := r.incoming
 	if in == nil || in.from != from || in.term != r.hard.Term || in.meta.Index != b.Meta.Index {
 		getsSnapshot.Hit()
-		in = &incoming{from: from, term: r.hard.Term, meta: b.Meta}
+		in = &incomingSnapshot{from: from, term: r.hard.Term, meta: b.Meta}
 		r.incoming = in
 	}
 	if b.Offset == in.received {
 		in.received += uint64(len(b.Data))
-		r.out.parts = append(r.out.parts, b)
+		r.out.chunks = append(r.out.chunks, b)
 		if b.Last {
 			r.restore(b.Meta)
 			r.sendDurable(from, AppendAccept{Match: b.Meta.Index})
@@ -202,10 +202,10 @@ func (r *Raft) handleSnapshotPart(from NodeID, b SnapshotPart) {
 func (r *Raft) restore(meta SnapshotMeta) {
 	r.trace(restoresSnapshot, meta.Index, meta.Term)
 	r.incoming = nil
-	r.snapshot, r.rejoined = meta, r.hard.Term.Epoch()
+	r.snapshot, r.rejoinedEpoch = meta, r.hard.Term.Epoch()
 	r.log.reset(meta.Index, meta.Term)
 	r.members = membership{}
-	r.members.place(meta.Index, meta.Config)
+	r.members.add(meta.Index, meta.Config)
 	r.disk.restored(meta)
 	r.out.restore = &meta
 }

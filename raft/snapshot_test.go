@@ -5,29 +5,29 @@ import (
 	"testing"
 )
 
-func part(offset uint64, data string, last bool) SnapshotPart {
+func chunk(offset uint64, data string, last bool) SnapshotPart {
 	meta := SnapshotMeta{Index: 7, Term: 2, Config: configOf("n1", "n2", "n3")}
 	return SnapshotPart{Meta: meta, Offset: offset, Data: []byte(data), Last: last}
 }
 
 // Two leaders may encode the same snapshot in different bytes, and so may one
 // leader in two terms. A follower must not mix their parts.
-func TestPartsOfDifferentSendersAreNotMixed(t *testing.T) {
+func TestChunksFromDifferentSendersAreNotMixed(t *testing.T) {
 	c := newCore(t, nil, 1)
-	expect(t, c.deliver("n2", 2, part(0, "abcd", false)), SnapshotAck{Index: 7, Received: 4})
-	expect(t, c.deliver("n2", 3, part(4, "efgh", true)), SnapshotAck{Index: 7, Received: 0})
-	expect(t, c.deliver("n2", 3, part(0, "abcd", false)), SnapshotAck{Index: 7, Received: 4})
-	expect(t, c.deliver("n3", 4, part(4, "efgh", true)), SnapshotAck{Index: 7, Received: 0})
+	expectMessages(t, c.deliver("n2", 2, chunk(0, "abcd", false)), SnapshotAck{Index: 7, Received: 4})
+	expectMessages(t, c.deliver("n2", 3, chunk(4, "efgh", true)), SnapshotAck{Index: 7, Received: 0})
+	expectMessages(t, c.deliver("n2", 3, chunk(0, "abcd", false)), SnapshotAck{Index: 7, Received: 4})
+	expectMessages(t, c.deliver("n3", 4, chunk(4, "efgh", true)), SnapshotAck{Index: 7, Received: 0})
 	if c.LastIndex() != 1 {
 		t.Errorf("the log ends at %d", c.LastIndex())
 	}
 }
 
 // Each part is stored once and in order, even if parts arrive twice or too early.
-func TestPartsAreStoredInOrder(t *testing.T) {
+func TestChunksAreStoredInOrder(t *testing.T) {
 	c := newCore(t, nil, 1)
 	var stored string
-	for _, p := range []SnapshotPart{part(0, "ab", false), part(4, "ef", true), part(0, "ab", false), part(2, "cd", false), part(2, "cd", false), part(4, "ef", true)} {
+	for _, p := range []SnapshotPart{chunk(0, "ab", false), chunk(4, "ef", true), chunk(0, "ab", false), chunk(2, "cd", false), chunk(2, "cd", false), chunk(4, "ef", true)} {
 		c.Receive(c.now, Message{From: "n2", To: "n1", Cluster: 1, Term: 2, Body: p})
 		e := c.Effects()
 		for _, s := range e.SnapshotParts {
@@ -45,7 +45,7 @@ func TestPartsAreStoredInOrder(t *testing.T) {
 // A leader whose disk hangs still commits entries, because a majority has them.
 // But it takes no snapshot of entries that are not on its own disk: the log
 // there would have a gap.
-func TestNoSnapshotOfWhatIsNotDurableHere(t *testing.T) {
+func TestSnapshotRequiresLocallyDurableEntries(t *testing.T) {
 	c := newCore(t, nil, 1).makeLeader()
 	if _, _, err := c.Propose(c.now, [][]byte{[]byte("a")}); err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func TestLeaderReadsASnapshotAgainAfterAnError(t *testing.T) {
 		t.Fatal("not asked again")
 	}
 	c.SnapshotData(c.now, reads[0], []byte("abc"), false, nil)
-	expect(t, c.Effects().Messages, SnapshotPart{Meta: meta, Data: []byte("abc")})
+	expectMessages(t, c.Effects().Messages, SnapshotPart{Meta: meta, Data: []byte("abc")})
 	c.Receive(c.now, Message{From: "n3", To: "n1", Cluster: 1, Term: 2, Body: SnapshotAck{Index: 4, Received: 9}})
 	if reads = c.Effects().SnapshotReads; len(reads) != 1 || reads[0].Offset != 9 {
 		t.Errorf("it does not go on where the follower is: %+v", reads)
@@ -124,7 +124,7 @@ func TestKeptEntriesAreLimited(t *testing.T) {
 	}{
 		{10, 1 << 20, 80}, {10, 3 * size, 87}, {10, 3*size - 1, 88}, {0, 1 << 20, 90}, {10, 0, 90}, {1000, 1 << 20, 0},
 	} {
-		if got := l.keepFrom(90, tc.entries, tc.bytes); got != tc.want {
+		if got := l.compactionBase(90, tc.entries, tc.bytes); got != tc.want {
 			t.Errorf("keep %d entries, %d bytes before 90: forgotten up to %d, want %d", tc.entries, tc.bytes, got, tc.want)
 		}
 	}

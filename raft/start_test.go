@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-func TestNewRefusesAnInvalidConfig(t *testing.T) {
-	good := func() Config { return Config{ID: "n1", Rand: rand.New(rand.NewPCG(1, 1))} }
+func TestNewRejectsInvalidConfig(t *testing.T) {
+	validConfig := func() Config { return Config{ID: "n1", Rand: rand.New(rand.NewPCG(1, 1))} }
 	for _, tc := range []struct {
 		change func(*Config)
 		want   string
@@ -24,18 +24,18 @@ func TestNewRefusesAnInvalidConfig(t *testing.T) {
 		{func(c *Config) { c.MaxInflight = -1 }, "bounds"},
 		{func(c *Config) { c.SnapshotPartBytes = MaxSnapshotPart + 1 }, "SnapshotPartBytes"},
 	} {
-		cfg := good()
+		cfg := validConfig()
 		tc.change(&cfg)
 		if _, err := New(0, cfg, Stored{}); err == nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("got %v, want an error about %s", err, tc.want)
 		}
 	}
-	if _, err := New(0, good(), Stored{}); err != nil {
+	if _, err := New(0, validConfig(), Stored{}); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestNewRefusesAnInvalidStoredLog(t *testing.T) {
+func TestNewRejectsInvalidStoredLog(t *testing.T) {
 	config := Entry{Index: 1, Term: 1, Kind: EntryConfig, Data: AppendConfiguration(nil, configOf("n2"))}
 	snapshot := SnapshotMeta{Index: 5, Term: 2, Config: configOf("n2")}
 	for name, st := range map[string]Stored{
@@ -56,7 +56,7 @@ func TestNewRefusesAnInvalidStoredLog(t *testing.T) {
 
 // After a restart, the committed entries after the snapshot are handed out
 // again, each once.
-func TestRestartHandsOutCommittedEntriesFromTheSnapshotOn(t *testing.T) {
+func TestRestartRedeliversEntriesAfterSnapshot(t *testing.T) {
 	c := newCore(t, func(_ *Config, st *Stored) {
 		st.Snapshot = SnapshotMeta{Index: 3, Term: 2, Config: configOf("n1", "n2", "n3")}
 	}, 1, 1, 2, 2, 2)
@@ -77,18 +77,18 @@ func TestRestartHandsOutCommittedEntriesFromTheSnapshotOn(t *testing.T) {
 
 // The answer to a read from before a restart must not answer one after it. So a
 // follower numbers its requests from a random number on.
-func TestReadRequestsAreNumberedAnewAfterARestart(t *testing.T) {
-	names := map[uint64]bool{}
+func TestReadSequenceIsRandomizedOnRestart(t *testing.T) {
+	seqs := map[uint64]bool{}
 	for seed := range uint64(10) {
 		c := newCore(t, func(cfg *Config, _ *Stored) { cfg.Rand = rand.New(rand.NewPCG(seed, 1)) }, 1)
 		c.deliver("n2", 1, Heartbeat{})
 		if err := c.Read(c.now, 1, ReadQuorum); err != nil {
 			t.Fatal(err)
 		}
-		names[c.flush()[0].Body.(ReadRequest).Seq] = true
+		seqs[c.flush()[0].Body.(ReadRequest).Seq] = true
 	}
-	if len(names) != 10 {
-		t.Errorf("10 lives share %d names", len(names))
+	if len(seqs) != 10 {
+		t.Errorf("10 lives share %d names", len(seqs))
 	}
 }
 
@@ -131,7 +131,7 @@ func TestHeldMessagesAreBounded(t *testing.T) {
 	}
 }
 
-func TestBootstrapRefuses(t *testing.T) {
+func TestBootstrapErrors(t *testing.T) {
 	joint := configOf("n1")
 	joint.Outgoing = peersOf("n2")
 	for name, tc := range map[string]struct {

@@ -54,14 +54,14 @@ func (r *Raft) Status() Status {
 		ID: r.cfg.ID, Role: r.role, Leader: r.leader, Hard: r.hard, Config: r.Config(),
 		Log: LogStatus{
 			First: r.log.base + 1, Last: r.log.last(), LastTerm: r.log.lastTerm(), Stable: r.log.stable,
-			Committed: r.log.commit, HandedOut: r.log.handed, Snapshot: r.snapshot.Index,
+			Committed: r.log.commit, HandedOut: r.log.delivered, Snapshot: r.snapshot.Index,
 		},
-		Reads: r.asked.count,
+		Reads: r.forwarded.count,
 	}
 	if r.lead == nil {
 		return s
 	}
-	s.Lease, s.Unsettled, s.Reads = r.LeaseUntil(), r.lead.unsettled, len(r.lead.reads)
+	s.Lease, s.Unsettled, s.Reads = r.LeaseUntil(), r.lead.unsettledBytes, len(r.lead.reads)
 	if t := r.lead.transfer; t != nil {
 		s.Transfer = t.to
 	}
@@ -83,7 +83,7 @@ func (r *Raft) Peers() []PeerStatus {
 	}
 	list := make([]PeerStatus, 0, len(r.lead.peers))
 	for _, p := range r.lead.peers {
-		ps := PeerStatus{ID: p.id, State: p.state.String(), Match: p.match, Missing: p.missing, Next: p.next, InFlight: len(p.window.out), Silent: r.now - p.heard}
+		ps := PeerStatus{ID: p.id, State: p.state.String(), Match: p.match, Missing: p.missing, Next: p.next, InFlight: len(p.window.requests), Silent: r.now - p.lastHeard}
 		if p.sending != nil {
 			ps.Sending = p.sending.offset
 		}
@@ -151,7 +151,7 @@ func (r *Raft) LastIndex() Index { return r.log.last() }
 // Last returns the position of the last entry of the log.
 func (r *Raft) Last() Position { return Position{r.log.last(), r.log.lastTerm()} }
 
-// Newcomer reports whether this server may have lost entries or votes; see newcomer.go.
+// Newcomer reports whether this server may have lost entries or votes; see recovering.go.
 func (r *Raft) Newcomer() bool { return r.hard.Newcomer() }
 
 // FirstIndex returns the index of the first entry that is kept, which is

@@ -94,7 +94,7 @@ type SnapshotMeta struct {
 }
 
 // Stored is what a server finds on its disk when it starts. If the disk is empty,
-// the server starts as a newcomer; see newcomer.go.
+// the server starts as a newcomer; see recovering.go.
 type Stored struct {
 	Hard     HardState
 	Snapshot SnapshotMeta // zero if there is none

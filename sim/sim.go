@@ -34,7 +34,7 @@ type Options struct {
 	Record  bool      // keep every event, with its cause
 }
 
-func (o Options) forWorld() world.Options {
+func (o Options) worldOptions() world.Options {
 	return world.Options{Seed: o.Seed, Out: o.Out, Verbose: o.Verbose, Record: o.Record}
 }
 
@@ -72,13 +72,13 @@ func (s *Scenario) Title() string { return (*scenario.Scenario)(s).Title() }
 // Play plays the scenario. The error says what is wrong with the scenario
 // itself; whether it went well is in Result.Failure.
 func (s *Scenario) Play(o Options) (Result, error) {
-	return world.Play((*scenario.Scenario)(s), o.forWorld())
+	return world.Play((*scenario.Scenario)(s), o.worldOptions())
 }
 
 // Explain plays a scenario again, which with these options breaks a rule, and
 // finds out how that came about. The result is of that run, with its record.
 func (s *Scenario) Explain(o Options) (*story.Explanation, Result, error) {
-	return world.Explain((*scenario.Scenario)(s), o.forWorld())
+	return world.Explain((*scenario.Scenario)(s), o.worldOptions())
 }
 
 // Rules returns all rules.

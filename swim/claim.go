@@ -17,7 +17,7 @@ import (
 // A claim is what one member says about another or about itself: an update as
 // it travels. Its byte slices share memory with the message that it came in.
 type claim struct {
-	standing
+	versionedState
 	Name    []byte
 	accuser []byte // not in Alive: the name of the member that says so
 	idHash  uint32 // not in Alive, which has the ID itself: hashID of the member's ID
@@ -40,9 +40,9 @@ type record struct {
 // maxAge bounds the age in a record: ten years.
 const maxAge = 10 * 365 * 24 * time.Hour
 
-// recordMin is the size of the shortest record. It shows whether a message can
+// minRecordSize is the size of the shortest record. It shows whether a message can
 // hold as many records as it says.
-const recordMin = 15
+const minRecordSize = 15
 
 // appendClaim appends what this Pool believes about m. accuser is the member
 // that says so.
@@ -91,7 +91,7 @@ func appendRecord(dst []byte, m *member, now time.Duration) []byte {
 func decodeAlive(r *wire.Reader) claim {
 	incarnation := decodeIncarnation(r)
 	c := decodeNode(r)
-	c.standing = standing{Alive, incarnation}
+	c.versionedState = versionedState{Alive, incarnation}
 	c.Protocols = Protocols{Min: r.Byte(), Max: r.Byte()}
 	if c.Protocols.Min == 0 || c.Protocols.Max < c.Protocols.Min {
 		r.Fail(fmt.Errorf("%w: protocols %d to %d", wire.ErrValue, c.Protocols.Min, c.Protocols.Max))
@@ -110,7 +110,7 @@ func hashID(id string) uint32 { return crc32.Checksum([]byte(id), castagnoli) }
 // decodeAccusation reads the body of a suspect, dead, left or pruned section.
 func decodeAccusation(kind sectionKind, r *wire.Reader) claim {
 	var c claim
-	c.standing = standing{State(kind - kindAlive), decodeIncarnation(r)}
+	c.versionedState = versionedState{State(kind - kindAlive), decodeIncarnation(r)}
 	c.Name = decodeName(r)
 	if b := r.Take(4); b != nil {
 		c.idHash = binary.BigEndian.Uint32(b)
@@ -140,7 +140,7 @@ func decodeIncarnation(r *wire.Reader) Incarnation {
 
 // decodeRecords reads the body of a members section.
 func decodeRecords(r *wire.Reader) []record {
-	n := r.Count(recordMin)
+	n := r.Count(minRecordSize)
 	if n > MaxMembers {
 		r.Fail(fmt.Errorf("%w: %d members, at most %d", wire.ErrTooLong, n, MaxMembers))
 		return nil
@@ -163,7 +163,7 @@ func decodeRecords(r *wire.Reader) []record {
 	return records
 }
 
-var errTags = errors.New("swim: set tags: more than 512 bytes as they travel")
+var errTagsTooLarge = errors.New("swim: set tags: more than 512 bytes as they travel")
 
 // encodeTags returns the tags as they travel: keys and values, sorted by key.
 func encodeTags(tags map[string]string) (string, error) {
@@ -171,7 +171,7 @@ func encodeTags(tags map[string]string) (string, error) {
 	for _, k := range slices.Sorted(maps.Keys(tags)) {
 		b = wire.AppendString(wire.AppendString(b, k), tags[k])
 		if len(b) > MaxTags {
-			return "", errTags
+			return "", errTagsTooLarge
 		}
 	}
 	return string(b), nil
@@ -212,8 +212,8 @@ func decodeTags(b string) map[string]string {
 // refute.
 const maxIncarnation = 1 << 48
 
-// A standing is a state of a member at one of its incarnations.
-type standing struct {
+// A versionedState is a state of a member at one of its incarnations.
+type versionedState struct {
 	state       State
 	incarnation Incarnation
 }
@@ -234,20 +234,20 @@ type standing struct {
 // There are reasons for the less obvious entries:
 //
 //   - If others say that a live member is dead, the table applies, but the
-//     member is only suspected here: see hearOfDeath.
+//     member is only suspected here: see applyDeadClaim.
 //   - A suspicion never brings a member back, because it does not contain the
 //     member's address. The Alive(i) that came before the suspicion does.
 //   - Left outranks Dead so that a failed member can be made to leave.
 //   - Pruned outranks both. So a member that has not heard of the pruning
 //     cannot bring the pruned one back into the lists.
-func supersedes(news, known standing) bool {
-	if news.state == Suspect && !known.state.Live() {
+func supersedes(incoming, known versionedState) bool {
+	if incoming.state == Suspect && !known.state.Live() {
 		return false
 	}
-	if news.incarnation != known.incarnation {
-		return news.incarnation > known.incarnation
+	if incoming.incarnation != known.incarnation {
+		return incoming.incarnation > known.incarnation
 	}
-	return news.state > known.state
+	return incoming.state > known.state
 }
 
 // Live reports whether a member in this state is part of the group. A suspect

@@ -5,9 +5,9 @@ import "testing"
 // naiveSupersedes is the list of rules in swim 4.2, one by one. It has Dead
 // for the paper's "Confirm", which counts only at its incarnation, so that a
 // node can come back. Left and Pruned are added.
-func naiveSupersedes(news, known standing) bool {
-	i, j := news.incarnation, known.incarnation
-	switch news.state {
+func naiveSupersedes(incoming, known versionedState) bool {
+	i, j := incoming.incarnation, known.incarnation
+	switch incoming.state {
 	case Alive:
 		switch known.state {
 		case Suspect:
@@ -49,19 +49,19 @@ func naiveSupersedes(news, known standing) bool {
 // swim 4.2: which message overrides which, for all pairs of states and all
 // orders of their incarnations.
 func TestPrecedenceTable(t *testing.T) {
-	var all []standing
+	var all []versionedState
 	for s := Alive; s <= Pruned; s++ {
 		for i := Incarnation(0); i < 4; i++ {
-			all = append(all, standing{s, i})
+			all = append(all, versionedState{s, i})
 		}
 	}
-	for _, news := range all {
+	for _, incoming := range all {
 		for _, known := range all {
-			if got, want := supersedes(news, known), naiveSupersedes(news, known); got != want {
-				t.Errorf("%v/%d supersedes %v/%d: %v, want %v", news.state, news.incarnation, known.state, known.incarnation, got, want)
+			if got, want := supersedes(incoming, known), naiveSupersedes(incoming, known); got != want {
+				t.Errorf("%v/%d supersedes %v/%d: %v, want %v", incoming.state, incoming.incarnation, known.state, known.incarnation, got, want)
 			}
-			if supersedes(news, known) && supersedes(known, news) {
-				t.Errorf("%v/%d and %v/%d supersede each other", news.state, news.incarnation, known.state, known.incarnation)
+			if supersedes(incoming, known) && supersedes(known, incoming) {
+				t.Errorf("%v/%d and %v/%d supersede each other", incoming.state, incoming.incarnation, known.state, known.incarnation)
 			}
 		}
 	}
@@ -70,8 +70,8 @@ func TestPrecedenceTable(t *testing.T) {
 // What members believe must not depend on the order in which claims arrive.
 // The test takes any three claims and adds the Alive of each incarnation in
 // them. Every order must lead to the same result.
-func TestOrderOfNewsDoesNotMatter(t *testing.T) {
-	fold := func(order ...standing) standing {
+func TestClaimOrderDoesNotMatter(t *testing.T) {
+	fold := func(order ...versionedState) versionedState {
 		known := order[0]
 		for _, s := range order[1:] {
 			if supersedes(s, known) {
@@ -83,11 +83,11 @@ func TestOrderOfNewsDoesNotMatter(t *testing.T) {
 	for a := Alive; a <= Pruned; a++ {
 		for b := Alive; b <= Pruned; b++ {
 			// Suspect(1) or what a is of incarnation 1, b of 2, with their Alives.
-			claims := []standing{{Alive, 1}, {a, 1}, {Alive, 2}, {b, 2}}
+			claims := []versionedState{{Alive, 1}, {a, 1}, {Alive, 2}, {b, 2}}
 			want := fold(claims...)
-			permute(claims, func(order []standing) {
+			permute(claims, func(order []versionedState) {
 				// Repeat the claims until nothing changes, as gossip does.
-				if got := fold(append(append([]standing{}, order...), order...)...); got != want {
+				if got := fold(append(append([]versionedState{}, order...), order...)...); got != want {
 					t.Fatalf("%v ends at %v, in order at %v", order, got, want)
 				}
 			})
@@ -96,11 +96,11 @@ func TestOrderOfNewsDoesNotMatter(t *testing.T) {
 }
 
 // permute calls do with each order of s.
-func permute(s []standing, do func([]standing)) {
+func permute(s []versionedState, visit func([]versionedState)) {
 	var rec func(k int)
 	rec = func(k int) {
 		if k == len(s) {
-			do(s)
+			visit(s)
 			return
 		}
 		for i := k; i < len(s); i++ {

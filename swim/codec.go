@@ -29,10 +29,10 @@ const (
 
 	kindEvent sectionKind = 24
 
-	kindJoin    sectionKind = 32
-	kindMembers sectionKind = 33
-	kindRefusal sectionKind = 34
-	kindClock   sectionKind = 35
+	kindJoin      sectionKind = 32
+	kindMembers   sectionKind = 33
+	kindRejection sectionKind = 34
+	kindClock     sectionKind = 35
 )
 
 // The reasons to drop a message before its sections are decoded.
@@ -42,8 +42,8 @@ var (
 	errChecksum = errors.New("message is damaged")
 )
 
-// headerFixed is the size of a message's header without the label.
-const headerFixed = 1 + 4
+// fixedHeaderSize is the size of a message's header without the label.
+const fixedHeaderSize = 1 + 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -55,8 +55,8 @@ func appendHeader(dst []byte, label string) []byte {
 	return wire.AppendString(dst, label)
 }
 
-// seal fills in the checksum of a message, which must begin at b[0].
-func seal(b []byte) []byte {
+// setChecksum fills in the checksum of a message, which must begin at b[0].
+func setChecksum(b []byte) []byte {
 	binary.BigEndian.PutUint32(b[1:], checksum(b))
 	return b
 }
@@ -65,7 +65,7 @@ func seal(b []byte) []byte {
 // The version counts too, because damage can turn it into another valid
 // version.
 func checksum(b []byte) uint32 {
-	return crc32.Update(crc32.Checksum(b[:1], castagnoli), castagnoli, b[headerFixed:])
+	return crc32.Update(crc32.Checksum(b[:1], castagnoli), castagnoli, b[fixedHeaderSize:])
 }
 
 // openMessage checks the header of a message and returns a reader for its
@@ -128,7 +128,7 @@ func decodeSections(dst []section, r *wire.Reader) (sections []section, unknown 
 			s.event = &e
 		case kindClock:
 			s.clock = decodeLamport(body)
-		case kindJoin, kindRefusal:
+		case kindJoin, kindRejection:
 			s.node = decodeNode(body)
 		case kindMembers:
 			s.records = decodeRecords(body)
@@ -165,8 +165,8 @@ func appendPing(dst []byte, seq sequence, target string) []byte {
 
 // appendAck appends an ack or a nack. place is the sender's coordinate, or
 // nil.
-func appendAck(dst []byte, kind sectionKind, seq sequence, place []byte) []byte {
-	return appendSection(dst, kind, append(wire.AppendUvarint(nil, uint64(seq)), place...))
+func appendAck(dst []byte, kind sectionKind, seq sequence, coord []byte) []byte {
+	return appendSection(dst, kind, append(wire.AppendUvarint(nil, uint64(seq)), coord...))
 }
 
 func appendPingReq(dst []byte, seq sequence, m *member, nack bool) []byte {

@@ -12,8 +12,8 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// example is a member with every field set.
-func example(state State) *member {
+// exampleMember is a member with every field set.
+func exampleMember(state State) *member {
 	m := &member{
 		description: &description{
 			Name: "web-1", ID: "2f1c", Addr: netip.MustParseAddrPort("10.1.2.3:8301"),
@@ -34,7 +34,7 @@ var exampleEvent = UserEvent{
 }
 
 // One wrong bit can turn the version of a message into another valid one.
-func TestTheChecksumCoversTheVersion(t *testing.T) {
+func TestChecksumCoversVersion(t *testing.T) {
 	b := appendHeader(nil, "lab")
 	sum := checksum(b)
 	b[0] ^= 1
@@ -46,7 +46,7 @@ func TestTheChecksumCoversTheVersion(t *testing.T) {
 // The bytes of each section are part of the protocol. They may change only
 // with the version.
 func TestSectionBytes(t *testing.T) {
-	m := example(Alive)
+	m := exampleMember(Alive)
 	for _, c := range []struct {
 		name, want string
 		got        []byte
@@ -56,13 +56,13 @@ func TestSectionBytes(t *testing.T) {
 		{"nack", "\x03\x01\x05", appendAck(nil, kindNack, 5, nil)},
 		{"ping-req", "\x04\x0f\x05\x05web-1\x04\x0a\x01\x02\x03\x20\x6d\x01", appendPingReq(nil, 5, m, true)},
 		{"alive", "\x10\x1e\xac\x02\x05web-1\x042f1c\x04\x0a\x01\x02\x03\x20\x6d\x01\x01\x07\x02dc\x03one", appendClaim(nil, m, "db-1")},
-		{"suspect", "\x11\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, example(Suspect), "db-1")},
-		{"dead", "\x12\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, example(Dead), "db-1")},
-		{"left", "\x13\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, example(Left), "db-1")},
-		{"pruned", "\x14\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, example(Pruned), "db-1")},
+		{"suspect", "\x11\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, exampleMember(Suspect), "db-1")},
+		{"dead", "\x12\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, exampleMember(Dead), "db-1")},
+		{"left", "\x13\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, exampleMember(Left), "db-1")},
+		{"pruned", "\x14\x11\xac\x02\x05web-1\x1f\xab\xaaH\x04db-1", appendClaim(nil, exampleMember(Pruned), "db-1")},
 		{"event", "\x18\x24\xac\x02\x01\x02\x03\x04\x05\x06\x07\x08\x09\x0a\x0b\x0c\x0d\x0e\x0f\x10\x06deploy\x02v2\x01n\x03web\x01t", appendEvent(nil, exampleEvent)},
-		{"dead record", "\x02\x5a\xac\x02\x05web-1\x042f1c\x04\x0a\x01\x02\x03\x20\x6d\x01\x01\x07\x02dc\x03one", appendRecord(nil, example(Dead), 0)},
-		{"message", "\x01\x3fcL[\x03lab\x03\x01\x05", seal(appendAck(appendHeader(nil, "lab"), kindNack, 5, nil))},
+		{"dead record", "\x02\x5a\xac\x02\x05web-1\x042f1c\x04\x0a\x01\x02\x03\x20\x6d\x01\x01\x07\x02dc\x03one", appendRecord(nil, exampleMember(Dead), 0)},
+		{"message", "\x01\x3fcL[\x03lab\x03\x01\x05", setChecksum(appendAck(appendHeader(nil, "lab"), kindNack, 5, nil))},
 	} {
 		if string(c.got) != c.want {
 			t.Errorf("%s: %q, want %q", c.name, c.got, c.want)
@@ -79,24 +79,24 @@ func decode(b []byte) ([]section, int, error) {
 	return decodeSections(nil, r)
 }
 
-func message(sections ...[]byte) []byte {
-	return seal(append(appendHeader(nil, "lab"), slices.Concat(sections...)...))
+func buildMessage(sections ...[]byte) []byte {
+	return setChecksum(append(appendHeader(nil, "lab"), slices.Concat(sections...)...))
 }
 
-func TestDecodingRestoresAnEncodedSection(t *testing.T) {
+func TestSectionRoundTrip(t *testing.T) {
 	for state := Alive; state <= Pruned; state++ {
-		m := example(state)
+		m := exampleMember(state)
 		list := append(wire.AppendUvarint(nil, 1), appendRecord(nil, m, 0)...)
-		got, unknown, err := decode(message(appendClaim(nil, m, "db-1"), appendSection(nil, 200, []byte("new")), appendSection(nil, kindMembers, list)))
+		got, unknown, err := decode(buildMessage(appendClaim(nil, m, "db-1"), appendSection(nil, 200, []byte("new")), appendSection(nil, kindMembers, list)))
 		if err != nil || unknown != 1 || len(got) != 2 {
 			t.Fatalf("%v: %d sections, %d unknown, %v", state, len(got), unknown, err)
 		}
-		if c := got[0].claim; c.standing != m.standing() || string(c.Name) != m.Name || state != Alive && string(c.accuser) != "db-1" {
+		if c := got[0].claim; c.versionedState != m.versionedState() || string(c.Name) != m.Name || state != Alive && string(c.accuser) != "db-1" {
 			t.Errorf("%v: claim %+v", state, c)
 		}
 		r := got[1].records[0]
-		back := newDescription(r.claim)
-		if r.standing != m.standing() || back.ID != m.ID || back.Addr != m.Addr || back.Tags["dc"] != "one" || back.Protocols != supported {
+		decoded := newDescription(r.claim)
+		if r.versionedState != m.versionedState() || decoded.ID != m.ID || decoded.Addr != m.Addr || decoded.Tags["dc"] != "one" || decoded.Protocols != supported {
 			t.Errorf("%v: record %+v", state, r)
 		}
 		if want := 90 * time.Second; !state.Live() && r.age != want || state.Live() && r.age != 0 {
@@ -106,10 +106,10 @@ func TestDecodingRestoresAnEncodedSection(t *testing.T) {
 }
 
 // A message that breaks any one bound of the format is refused.
-func TestMessageOutOfBoundsIsRefused(t *testing.T) {
+func TestInvalidMessageIsRejected(t *testing.T) {
 	long := strings.Repeat("x", 600)
 	alive := func(change func(*member)) []byte {
-		m := example(Alive)
+		m := exampleMember(Alive)
 		change(m)
 		return appendClaim(nil, m, "")
 	}
@@ -141,13 +141,13 @@ func TestMessageOutOfBoundsIsRefused(t *testing.T) {
 		{"port 0", alive(func(m *member) { m.Addr = netip.MustParseAddrPort("10.0.0.1:0") }), wire.ErrValue},
 		{"unspecified address", alive(func(m *member) { m.Addr = netip.MustParseAddrPort("0.0.0.0:1") }), wire.ErrValue},
 		{"more records than bytes", appendSection(nil, kindMembers, []byte{200, 1}), wire.ErrShort},
-		{"unknown state", appendSection(nil, kindMembers, append([]byte{1, 5}, appendRecord(nil, example(Alive), 0)[1:]...)), wire.ErrValue},
+		{"unknown state", appendSection(nil, kindMembers, append([]byte{1, 5}, appendRecord(nil, exampleMember(Alive), 0)[1:]...)), wire.ErrValue},
 	} {
-		if _, _, err := decode(message(c.body)); !errors.Is(err, c.want) {
+		if _, _, err := decode(buildMessage(c.body)); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
 	}
-	good := message(appendPing(nil, 1, "web-1"))
+	good := buildMessage(appendPing(nil, 1, "web-1"))
 	for i := range good {
 		bad := slices.Clone(good)
 		bad[i] ^= 0x10
@@ -161,7 +161,7 @@ func TestMessageOutOfBoundsIsRefused(t *testing.T) {
 }
 
 // Encoded tags do not depend on the order of the map, and respect their bound.
-func TestTagsTravelInOrderAndWithinTheirBound(t *testing.T) {
+func TestTagEncodingIsSortedAndLimited(t *testing.T) {
 	tags := map[string]string{}
 	for _, k := range []string{"role", "dc", "a", "", "z"} {
 		tags[k] = "v" + k
@@ -183,8 +183,8 @@ func TestTagsTravelInOrderAndWithinTheirBound(t *testing.T) {
 	}
 }
 
-// fuzzPool is a member of a settled group of three, whose packets are dropped.
-func fuzzPool(t testing.TB) *Pool {
+// newTestPool is a member of a settled group of three, whose packets are dropped.
+func newTestPool(t testing.TB) *Pool {
 	c := DefaultLAN()
 	c.Name, c.ID, c.Addr, c.Label = "web-1", "2f1c", hostAddr(1), "lab"
 	c.Rand = rand.New(rand.NewPCG(1, 1))
@@ -193,35 +193,35 @@ func fuzzPool(t testing.TB) *Pool {
 		t.Fatal(err)
 	}
 	for _, m := range []*member{{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}}, {description: &description{Name: "db-2", ID: "bb", Protocols: supported, Addr: hostAddr(3)}}} {
-		p.Packet(0, hostAddr(2), message(appendClaim(nil, m, "")))
+		p.Packet(0, hostAddr(2), buildMessage(appendClaim(nil, m, "")))
 	}
 	return p
 }
 
-// seeds adds messages of every kind.
-func seeds(f *testing.F) {
-	m := example(Alive)
-	f.Add(message(appendPing(nil, 1, "web-1")))
-	f.Add(message(appendAck(nil, kindAck, 1, nil), appendAck(nil, kindNack, 1, nil)))
-	f.Add(message(appendPingReq(nil, 1, m, true)))
+// addSeeds adds messages of every kind.
+func addSeeds(f *testing.F) {
+	m := exampleMember(Alive)
+	f.Add(buildMessage(appendPing(nil, 1, "web-1")))
+	f.Add(buildMessage(appendAck(nil, kindAck, 1, nil), appendAck(nil, kindNack, 1, nil)))
+	f.Add(buildMessage(appendPingReq(nil, 1, m, true)))
 	for state := Alive; state <= Pruned; state++ {
-		f.Add(message(appendClaim(nil, example(state), "db-1")))
-		list := append(wire.AppendUvarint(nil, 1), appendRecord(nil, example(state), 0)...)
-		f.Add(message(appendSection(nil, kindMembers, list)))
+		f.Add(buildMessage(appendClaim(nil, exampleMember(state), "db-1")))
+		list := append(wire.AppendUvarint(nil, 1), appendRecord(nil, exampleMember(state), 0)...)
+		f.Add(buildMessage(appendSection(nil, kindMembers, list)))
 	}
-	f.Add(message(appendEvent(nil, exampleEvent)))
-	f.Add(message(appendSection(nil, kindMembers, append(wire.AppendUvarint(nil, 1), appendRecord(nil, m, 0)...)),
+	f.Add(buildMessage(appendEvent(nil, exampleEvent)))
+	f.Add(buildMessage(appendSection(nil, kindMembers, append(wire.AppendUvarint(nil, 1), appendRecord(nil, m, 0)...)),
 		appendSection(nil, kindClock, wire.AppendUvarint(nil, 300)), appendEvent(nil, exampleEvent)))
-	f.Add(message(appendSection(nil, kindJoin, appendNode(nil, "x", "y", hostAddr(4)))))
-	f.Add(message(appendSection(nil, kindRefusal, appendNode(nil, "x", "y", hostAddr(4)))))
+	f.Add(buildMessage(appendSection(nil, kindJoin, appendNode(nil, "x", "y", hostAddr(4)))))
+	f.Add(buildMessage(appendSection(nil, kindRejection, appendNode(nil, "x", "y", hostAddr(4)))))
 }
 
 // FuzzMessage decodes any bytes without a panic. A message that decodes is
 // within the bounds.
 func FuzzMessage(f *testing.F) {
-	seeds(f)
+	addSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		sections, _, err := decode(sealed(b))
+		sections, _, err := decode(withValidChecksum(b))
 		if err != nil {
 			return
 		}
@@ -239,18 +239,18 @@ func FuzzMessage(f *testing.F) {
 // keep its invariants, and must go on working. Bytes that do not decode must
 // leave the members as they were.
 func FuzzPacket(f *testing.F) {
-	seeds(f)
+	addSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		b = sealed(b)
-		fuzzOne(t, b, func(p *Pool) { p.Packet(1, hostAddr(9), b) })
+		b = withValidChecksum(b)
+		checkFuzzInput(t, b, func(p *Pool) { p.Packet(1, hostAddr(9), b) })
 	})
 }
 
 func FuzzStream(f *testing.F) {
-	seeds(f)
+	addSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		b = sealed(b)
-		fuzzOne(t, b, func(p *Pool) {
+		b = withValidChecksum(b)
+		checkFuzzInput(t, b, func(p *Pool) {
 			reply, err := p.StreamRequest(1, hostAddr(9), b)
 			if err == nil {
 				if _, _, err := decode(reply); err != nil {
@@ -264,20 +264,20 @@ func FuzzStream(f *testing.F) {
 	})
 }
 
-// sealed returns b with a correct checksum. Without it every input would be
+// withValidChecksum returns b with a correct checksum. Without it every input would be
 // dropped at once.
-func sealed(b []byte) []byte {
-	if len(b) < headerFixed {
+func withValidChecksum(b []byte) []byte {
+	if len(b) < fixedHeaderSize {
 		return b
 	}
-	return seal(slices.Clone(b))
+	return setChecksum(slices.Clone(b))
 }
 
-func fuzzOne(t *testing.T, b []byte, do func(*Pool)) {
-	p := fuzzPool(t)
+func checkFuzzInput(t *testing.T, b []byte, deliver func(*Pool)) {
+	p := newTestPool(t)
 	before := p.Members()
 	self := p.Self()
-	do(p)
+	deliver(p)
 	if _, _, err := decode(b); err != nil {
 		same := func(a, b Member) bool {
 			return a.Name == b.Name && a.State == b.State && a.Incarnation == b.Incarnation
@@ -286,8 +286,8 @@ func fuzzOne(t *testing.T, b []byte, do func(*Pool)) {
 			t.Fatalf("a message that does not decode changed the members: %v to %v", before, p.Members())
 		}
 	}
-	if now := p.Self(); now.Name != self.Name || now.ID != self.ID || now.Addr != self.Addr || now.State != Alive {
-		t.Fatalf("this member became %+v", now)
+	if got := p.Self(); got.Name != self.Name || got.ID != self.ID || got.Addr != self.Addr || got.State != Alive {
+		t.Fatalf("this member became %+v", got)
 	}
 	for i := range 100 {
 		due := p.Deadline()

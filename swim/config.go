@@ -48,7 +48,7 @@ type Config struct {
 	// given the newcomers, all of them live, and the members that are known. A member
 	// whose description changes is a newcomer again. In a join, the other end comes
 	// first, and a refusal fails the join at both ends. It may be nil.
-	Refuse func(newcomers, members []Member) error
+	Refuse func(candidates, members []Member) error
 
 	Timing
 	Scale
@@ -144,8 +144,8 @@ func DefaultWAN() Config {
 	return c
 }
 
-// check returns what is wrong with the configuration, or nil.
-func (c *Config) check() error {
+// validate returns what is wrong with the configuration, or nil.
+func (c *Config) validate() error {
 	var reason string
 	switch {
 	case c.Name == "" || len(c.Name) > MaxName:

@@ -55,10 +55,10 @@ func (p *Pool) updateCoordinate(from netip.AddrPort, b *probeBody) {
 		return
 	}
 	r := wire.NewReader(b.coordinate)
-	place := coordinate.Decode(r)
+	coord := coordinate.Decode(r)
 	err := r.Close()
 	if err == nil {
-		err = p.coordinates.Update(probe.target.Name, place, p.now-probe.sent)
+		err = p.coordinates.Update(probe.target.Name, coord, p.now-probe.sent)
 	}
 	if err != nil {
 		p.stats.Places.Refused++

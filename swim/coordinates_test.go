@@ -11,15 +11,15 @@ import (
 )
 
 // rtt prints the round trip that the coordinates of two members predict.
-func (s *scripted) rtt(c script.Command) string {
+func (s *scriptRunner) rtt(c script.Command) string {
 	a, _ := s.g.node(c.Arg(0)).pool.Coordinate()
 	b, _ := s.g.node(c.Arg(1)).pool.Coordinate()
 	return fmt.Sprintf("%.1f ms", a.DistanceTo(b).Seconds()*1000)
 }
 
-// probing returns a Pool that has just pinged a member.
-func probing(t *testing.T, disable bool) *Pool {
-	p := fuzzPool(t)
+// newProbingPool returns a Pool that has just pinged a member.
+func newProbingPool(t *testing.T, disable bool) *Pool {
+	p := newTestPool(t)
 	p.cfg.Disable.Coordinates = disable
 	for p.probe == nil {
 		p.Tick(p.Deadline())
@@ -27,7 +27,7 @@ func probing(t *testing.T, disable bool) *Pool {
 	return p
 }
 
-func encodedPlace(change func(*coordinate.Coordinate)) []byte {
+func encodeTestCoordinate(change func(*coordinate.Coordinate)) []byte {
 	c := coordinate.Origin()
 	change(&c)
 	return coordinate.Append(nil, c)
@@ -36,37 +36,37 @@ func encodedPlace(change func(*coordinate.Coordinate)) []byte {
 // An ack that came through another member or over a stream does not move the
 // coordinate, nor does one without a valid coordinate. All of them still count
 // as acks.
-func TestOnlyADirectAckMovesTheCoordinate(t *testing.T) {
-	fine := encodedPlace(func(*coordinate.Coordinate) {})
-	nan := encodedPlace(func(c *coordinate.Coordinate) { c.Vec[2] = math.NaN() })
+func TestOnlyDirectAckUpdatesCoordinate(t *testing.T) {
+	valid := encodeTestCoordinate(func(*coordinate.Coordinate) {})
+	nan := encodeTestCoordinate(func(c *coordinate.Coordinate) { c.Vec[2] = math.NaN() })
 	for _, c := range []struct {
-		name          string
-		place         []byte
-		disabled      bool
-		relayed       bool
-		after         time.Duration
-		moved, refuse uint64
+		name                      string
+		coord                     []byte
+		disabled                  bool
+		relayed                   bool
+		after                     time.Duration
+		wantUpdates, wantRejected uint64
 	}{
-		{name: "direct", place: fine, moved: 1},
-		{name: "after 400 ms", place: fine, after: 400 * time.Millisecond, moved: 1},
-		{name: "relayed", place: fine, relayed: true},
-		{name: "without a place", place: nil},
-		{name: "with half a place", place: fine[:40], refuse: 1},
-		{name: "with a place of NaN", place: nan, refuse: 1},
-		{name: "disabled", place: fine, disabled: true},
+		{name: "direct", coord: valid, wantUpdates: 1},
+		{name: "after 400 ms", coord: valid, after: 400 * time.Millisecond, wantUpdates: 1},
+		{name: "relayed", coord: valid, relayed: true},
+		{name: "without a place", coord: nil},
+		{name: "with half a place", coord: valid[:40], wantRejected: 1},
+		{name: "with a place of NaN", coord: nan, wantRejected: 1},
+		{name: "disabled", coord: valid, disabled: true},
 	} {
-		p := probing(t, c.disabled)
+		p := newProbingPool(t, c.disabled)
 		from := p.probe.target.Addr
 		if c.relayed {
 			from = hostAddr(9)
 		}
 		before, _ := p.Coordinate()
-		p.Packet(p.now+c.after, from, message(appendAck(nil, kindAck, p.probe.seq, c.place)))
+		p.Packet(p.now+c.after, from, buildMessage(appendAck(nil, kindAck, p.probe.seq, c.coord)))
 		after, enabled := p.Coordinate()
 		if p.probe != nil {
 			t.Errorf("%s: the ack did not count", c.name)
 		}
-		if s := p.Stats().Places; s.Updates != c.moved || s.Refused != c.refuse || (before != after) != (c.moved > 0) || enabled == c.disabled {
+		if s := p.Stats().Places; s.Updates != c.wantUpdates || s.Refused != c.wantRejected || (before != after) != (c.wantUpdates > 0) || enabled == c.disabled {
 			t.Errorf("%s: %+v, moved %v, enabled %v", c.name, s, before != after, enabled)
 		}
 	}
@@ -75,11 +75,11 @@ func TestOnlyADirectAckMovesTheCoordinate(t *testing.T) {
 // An ack carries the coordinate unless coordinates are disabled.
 func TestAckCarriesTheCoordinate(t *testing.T) {
 	for _, disabled := range []bool{false, true} {
-		p := fuzzPool(t)
+		p := newTestPool(t)
 		p.cfg.Disable.Coordinates = disabled
 		p.Effects()
-		p.Packet(0, hostAddr(2), message(appendPing(nil, 7, "web-1")))
-		sections, err := p.open(nil, p.Effects().Packets[0].Data)
+		p.Packet(0, hostAddr(2), buildMessage(appendPing(nil, 7, "web-1")))
+		sections, err := p.decodeMessage(nil, p.Effects().Packets[0].Data)
 		if err != nil || sections[0].kind != kindAck {
 			t.Fatalf("%v, %+v", err, sections)
 		}
@@ -91,12 +91,12 @@ func TestAckCarriesTheCoordinate(t *testing.T) {
 
 // A Pool keeps samples only for members that it knows, so their memory is
 // bounded.
-func TestForgottenMembersLeaveNoSamples(t *testing.T) {
-	g := newGroup(t, 1)
+func TestReapingDropsCoordinateSamples(t *testing.T) {
+	g := newCluster(t, 1)
 	g.conf = func(c *Config) { c.ReapAfter = time.Minute }
 	a, b := g.start("a", "id-a", 1), g.start("b", "id-b", 2)
 	b.pool.Join(g.now, hostAddr(1))
-	g.serve(b)
+	g.applyEffects(b)
 	g.run(20 * time.Second)
 	if a.pool.Stats().Places.Updates == 0 || a.pool.coordinates.Peers() != 1 {
 		t.Fatalf("%+v", a.pool.Stats().Places)

@@ -89,16 +89,16 @@
 //	The life of a member
 //	  it is probed                      probe.go        startProbe
 //	  it is suspected                   probe.go        probeFailed
-//	  it is warned, and can refute      suspicion.go    warn, endSilence
-//	  it refutes                        hear.go         hearOfSelf
+//	  it is warned, and can refute      suspicion.go    warn, recordContact
+//	  it refutes                        update.go         applySelfClaim
 //	  it is declared dead               suspicion.go    tickSuspects
 //	  it joins                          join.go         Join, admission
-//	  it is kept out of the group       stranger.go     strangers
+//	  it is kept out of the group       admission.go     strangers
 //	  it leaves, or is made to          leave.go        Leave, ForceLeave
 //	  it is forgotten                   members.go      tickReap
 //
 //	News
-//	  a claim about a member arrives    hear.go         hear
+//	  a claim about a member arrives    update.go         hear
 //	  which of two claims wins          claim.go        supersedes
 //	  news is sent                      gossip.go       tickGossip, queue
 //	  two members exchange everything   pushpull.go     tickPushPull, merge

@@ -4,12 +4,12 @@ import "testing"
 
 // An ack ends one ping, once. A replayed ack is only counted.
 func TestReplayedAckIsCounted(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	p.Tick(p.Deadline())
 	for p.probe == nil {
 		p.Tick(p.Deadline())
 	}
-	ack := message(appendAck(nil, kindAck, p.probe.seq, nil))
+	ack := buildMessage(appendAck(nil, kindAck, p.probe.seq, nil))
 	for want := range uint64(3) {
 		p.Packet(p.now, hostAddr(2), ack)
 		if got := p.Stats().Dropped.Unmatched; got != want {
@@ -23,9 +23,9 @@ func TestReplayedAckIsCounted(t *testing.T) {
 
 // A ping for the member that had this address before is not answered.
 func TestMisdirectedPingIsCounted(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	p.Effects()
-	p.Packet(1, hostAddr(2), message(appendPing(nil, 7, "somebody else")))
+	p.Packet(1, hostAddr(2), buildMessage(appendPing(nil, 7, "somebody else")))
 	if got := p.Stats().Dropped.Misdirected; got != 1 || len(p.Effects().Packets) > 0 {
 		t.Errorf("%d misdirected", got)
 	}

@@ -68,11 +68,11 @@ var ErrEventTooLarge = errors.New("over the bound")
 // with its ID and time. The error wraps ErrEventTooLarge or says that this
 // member is leaving.
 func (p *Pool) Fire(now time.Duration, e UserEvent) (UserEvent, error) {
-	p.at(now)
-	if err := e.check(); err != nil {
+	p.setNow(now)
+	if err := e.validate(); err != nil {
 		return e, err
 	}
-	if p.departure.begun {
+	if p.departure.started {
 		return e, fmt.Errorf("swim: fire event %q: %w", e.Name, errLeaving)
 	}
 	e.Time = min(p.events.clock+1, maxLamport)
@@ -80,25 +80,25 @@ func (p *Pool) Fire(now time.Duration, e UserEvent) (UserEvent, error) {
 		e.ID[i] = byte(p.cfg.Rand.Uint32())
 	}
 	p.stats.Events.Fired++
-	p.takeEvent(e)
+	p.acceptEvent(e)
 	return e, nil
 }
 
-// check returns what is wrong with an event that is to be sent.
-func (e *UserEvent) check() error {
+// validate returns what is wrong with an event that is to be sent.
+func (e *UserEvent) validate() error {
 	if e.Name == "" {
 		return errors.New("swim: fire event: it has no name")
 	}
 	f := &e.Filter
-	for _, part := range []struct {
-		what     string
-		n, bound int
+	for _, field := range []struct {
+		name     string
+		n, limit int
 	}{
 		{"name", len(e.Name), MaxEventName}, {"payload", len(e.Payload), MaxEventPayload},
 		{"node filter", len(f.Node), MaxEventFilter}, {"service filter", len(f.Service), MaxEventFilter}, {"tag filter", len(f.Tag), MaxEventFilter},
 	} {
-		if part.n > part.bound {
-			return fmt.Errorf("swim: fire event %.40q: its %s has %d bytes, at most %d: %w", e.Name, part.what, part.n, part.bound, ErrEventTooLarge)
+		if field.n > field.limit {
+			return fmt.Errorf("swim: fire event %.40q: its %s has %d bytes, at most %d: %w", e.Name, field.name, field.n, field.limit, ErrEventTooLarge)
 		}
 	}
 	return nil
@@ -127,9 +127,9 @@ func (e UserEvent) compare(other UserEvent) int {
 	return cmp.Or(cmp.Compare(e.Time, other.Time), bytes.Compare(e.ID[:], other.ID[:]))
 }
 
-// hearEvent accepts an event of another member, unless it is known or too old.
-func (p *Pool) hearEvent(e UserEvent) {
-	if p.departure.begun {
+// receiveEvent accepts an event of another member, unless it is known or too old.
+func (p *Pool) receiveEvent(e UserEvent) {
+	if p.departure.started {
 		return
 	}
 	if e.compare(p.events.floor) <= 0 {
@@ -138,43 +138,43 @@ func (p *Pool) hearEvent(e UserEvent) {
 	}
 	if _, known := slices.BinarySearchFunc(p.events.recent, e, UserEvent.compare); !known {
 		p.stats.Events.Heard++
-		p.takeEvent(e)
+		p.acceptEvent(e)
 	}
 }
 
-// hearClock advances the clock to that of a message (Lamport's rule IR2).
+// witnessClock advances the clock to that of a message (Lamport's rule IR2).
 //
 // All news of members carries the clock. So a member that has just heard of a
 // new one also knows the clock that the new member started from. If it fires
 // an event now, the event is later than the new member's floor, and the new
 // member accepts it.
-func (p *Pool) hearClock(t LamportTime) { p.events.clock = max(p.events.clock, t) }
+func (p *Pool) witnessClock(t LamportTime) { p.events.clock = max(p.events.clock, t) }
 
-// takeEvent accepts a new event and passes it on.
-func (p *Pool) takeEvent(e UserEvent) {
-	p.events.remember(e)
+// acceptEvent accepts a new event and passes it on.
+func (p *Pool) acceptEvent(e UserEvent) {
+	p.events.add(e)
 	p.out.UserEvents = append(p.out.UserEvents, e)
-	p.trace(takesInEvent, e.Name, e.Time, len(e.Payload))
+	p.trace(traceUserEvent, e.Name, e.Time, len(e.Payload))
 	if !p.events.queue.put(string(e.ID[:]), appendEvent(nil, e)) {
 		p.stats.Dropped.Full++
 	}
-	p.gossipSoon()
+	p.scheduleGossip()
 }
 
-// remember adds an event to those that are known.
-func (v *events) remember(e UserEvent) {
+// add adds an event to those that are known.
+func (v *events) add(e UserEvent) {
 	v.clock = max(v.clock, e.Time)
-	at, _ := slices.BinarySearchFunc(v.recent, e, UserEvent.compare)
-	v.recent = slices.Insert(v.recent, at, e)
+	pos, _ := slices.BinarySearchFunc(v.recent, e, UserEvent.compare)
+	v.recent = slices.Insert(v.recent, pos, e)
 	if len(v.recent) > maxEvents {
 		v.floor = UserEvent{Time: v.recent[0].Time, ID: v.recent[0].ID}
 		v.recent = slices.Delete(v.recent, 0, 1)
 	}
 }
 
-// skip raises the floor to the clock in a host's answer. A member that is new
+// raiseFloor raises the floor to the clock in a host's answer. A member that is new
 // to the group then ignores all earlier events.
-func (v *events) skip(sections []section) {
+func (v *events) raiseFloor(sections []section) {
 	for i := range sections {
 		if s := &sections[i]; s.kind == kindClock {
 			v.floor.Time = max(v.floor.Time, s.clock)

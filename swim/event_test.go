@@ -19,7 +19,7 @@ import (
 func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](3, 10, 20) {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		p := fuzzPool(t)
+		p := newTestPool(t)
 		total := maxEvents/2 + rng.IntN(2*maxEvents)
 		var stream []UserEvent
 		for i := range total {
@@ -32,23 +32,23 @@ func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 			}
 		}
 		rng.Shuffle(len(stream), func(i, j int) { stream[i], stream[j] = stream[j], stream[i] })
-		heard := map[EventID]int{}
+		received := map[EventID]int{}
 		for _, e := range stream {
-			p.Packet(1, hostAddr(2), message(appendEvent(nil, e)))
+			p.Packet(1, hostAddr(2), buildMessage(appendEvent(nil, e)))
 			for _, u := range p.Effects().UserEvents {
-				heard[u.ID]++
+				received[u.ID]++
 			}
 			if len(p.events.recent) > maxEvents || !slices.IsSortedFunc(p.events.recent, UserEvent.compare) {
 				t.Fatalf("seed %d: %d events in memory, sorted %v", seed, len(p.events.recent), slices.IsSortedFunc(p.events.recent, UserEvent.compare))
 			}
 		}
-		for id, n := range heard {
+		for id, n := range received {
 			if n > 1 {
 				t.Fatalf("seed %d: event %v was taken in %d times", seed, id, n)
 			}
 		}
-		if total <= maxEvents && len(heard) != total {
-			t.Errorf("seed %d: %d of %d events were taken in", seed, len(heard), total)
+		if total <= maxEvents && len(received) != total {
+			t.Errorf("seed %d: %d of %d events were taken in", seed, len(received), total)
 		}
 	}
 }
@@ -56,13 +56,13 @@ func TestEventIsAcceptedAtMostOnce(t *testing.T) {
 // Consul issues 14200, 9927: the queue of intents and events overflowed. Here
 // ten thousand events and ten thousand leaves at one member stay within the
 // bounds.
-func TestFloodOfEventsAndLeavesStaysWithinTheBounds(t *testing.T) {
-	p := fuzzPool(t)
+func TestFloodOfEventsAndLeavesStaysWithinLimits(t *testing.T) {
+	p := newTestPool(t)
 	for i := range 10_000 {
 		m := &member{description: &description{Name: fmt.Sprint("m", i), ID: fmt.Sprint("id", i), Addr: hostAddr(100 + i%60000), Protocols: supported}}
-		p.Packet(1, hostAddr(2), message(appendClaim(nil, m, "")))
+		p.Packet(1, hostAddr(2), buildMessage(appendClaim(nil, m, "")))
 		m.State = Left
-		p.Packet(1, hostAddr(2), message(appendClaim(nil, m, m.Name)))
+		p.Packet(1, hostAddr(2), buildMessage(appendClaim(nil, m, m.Name)))
 		if _, err := p.Fire(1, UserEvent{Name: "e", Payload: make([]byte, MaxEventPayload)}); err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestFloodOfEventsAndLeavesStaysWithinTheBounds(t *testing.T) {
 
 // The largest update about a member fits into the smallest packet, together
 // with a ping of the longest name and the clock.
-func TestLargestNewsFitsIntoAPacket(t *testing.T) {
+func TestLargestUpdateFitsInPacket(t *testing.T) {
 	m := &member{description: &description{
 		Name: strings.Repeat("n", MaxName), ID: strings.Repeat("i", MaxID), Addr: netip.MustParseAddrPort("[2001:db8::1]:65535"),
 		tags: strings.Repeat("t", MaxTags), Protocols: supported,
@@ -106,8 +106,8 @@ func TestLargestEventFitsIntoAPacket(t *testing.T) {
 	}
 }
 
-func TestFireRefusesAnEventOverABound(t *testing.T) {
-	p := fuzzPool(t)
+func TestFireRejectsOversizedEvent(t *testing.T) {
+	p := newTestPool(t)
 	p.Effects()
 	long := strings.Repeat("x", MaxEventName+1)
 	for _, e := range []UserEvent{
@@ -133,19 +133,19 @@ func TestFireRefusesAnEventOverABound(t *testing.T) {
 // News of members does not wait for user events. While one member fires events
 // without end, the failure of another becomes known as soon as it does without
 // them.
-func TestEventsDoNotDelayNewsOfMembers(t *testing.T) {
-	spread := func(storm int) time.Duration {
-		g := newGroup(t, 3)
-		g.settled(16)
+func TestEventsDoNotDelayMembershipUpdates(t *testing.T) {
+	propagationTime := func(storm int) time.Duration {
+		g := newCluster(t, 3)
+		g.startConverged(16)
 		n1 := g.node("n1")
 		for range storm {
 			n1.pool.Fire(g.now, UserEvent{Name: "storm", Payload: make([]byte, 400)})
 		}
-		g.serve(n1)
-		from := g.now
+		g.applyEffects(n1)
+		start := g.now
 		n1.pool.SetTags(g.now, map[string]string{"new": "1"})
-		g.serve(n1)
-		known := func() bool {
+		g.applyEffects(n1)
+		allUpdated := func() bool {
 			for _, n := range g.nodes {
 				if m, _ := n.pool.Member("n1"); m.Tags["new"] == "" {
 					return false
@@ -153,12 +153,12 @@ func TestEventsDoNotDelayNewsOfMembers(t *testing.T) {
 			}
 			return true
 		}
-		if !g.runUntil(time.Minute, known) {
+		if !g.runUntil(time.Minute, allUpdated) {
 			t.Fatal("the news does not reach everybody")
 		}
-		return g.now - from
+		return g.now - start
 	}
-	quiet, storm := spread(0), spread(2000)
+	quiet, storm := propagationTime(0), propagationTime(2000)
 	if storm > 2*quiet+time.Second {
 		t.Errorf("news takes %v in a storm, %v without", storm, quiet)
 	}

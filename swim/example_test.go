@@ -22,7 +22,7 @@ func ExamplePool() {
 		return pool
 	}
 	a, b := start("a", "10.0.0.1:8301"), start("b", "10.0.0.2:8301")
-	at := map[netip.AddrPort]*swim.Pool{a.Self().Addr: a, b.Self().Addr: b}
+	byAddr := map[netip.AddrPort]*swim.Pool{a.Self().Addr: a, b.Self().Addr: b}
 
 	b.Join(0, a.Self().Addr)
 	for now := time.Duration(0); now < 3*time.Second; now += 10 * time.Millisecond {
@@ -30,10 +30,10 @@ func ExamplePool() {
 			p.Tick(now)
 			e := p.Effects()
 			for _, pk := range e.Packets {
-				at[pk.To].Packet(now, p.Self().Addr, pk.Data)
+				byAddr[pk.To].Packet(now, p.Self().Addr, pk.Data)
 			}
 			for _, s := range e.Streams {
-				reply, err := at[s.To].StreamRequest(now, p.Self().Addr, s.Data)
+				reply, err := byAddr[s.To].StreamRequest(now, p.Self().Addr, s.Data)
 				p.StreamReply(now, s.ID, reply, err)
 			}
 			for _, ev := range e.Events {

@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// retransmits returns how often each update is sent: lambda * log(n) (swim
+// retransmitLimit returns how often each update is sent: lambda * log(n) (swim
 // 4.1).
-func (p *Pool) retransmits() int {
+func (p *Pool) retransmitLimit() int {
 	return p.cfg.RetransmitMult * int(math.Ceil(math.Log10(float64(p.members.live+1))))
 }
 
-// gossipSoon makes sure that gossip is sent within one interval. The timer is
+// scheduleGossip makes sure that gossip is sent within one interval. The timer is
 // off while there is no news.
-func (p *Pool) gossipSoon() {
+func (p *Pool) scheduleGossip() {
 	if p.timers.gossip == Never {
-		p.timers.gossip = p.later(p.cfg.GossipInterval)
+		p.timers.gossip = p.randomDeadline(p.cfg.GossipInterval)
 	}
 }
 
@@ -25,11 +25,11 @@ func (p *Pool) tickGossip() {
 	if p.now < p.timers.gossip {
 		return
 	}
-	listeners := p.members.pick(p.cfg.Rand, p.cfg.GossipFanout, p.gossipsTo)
-	for _, m := range listeners {
+	targets := p.members.pick(p.cfg.Rand, p.cfg.GossipFanout, p.isGossipTarget)
+	for _, m := range targets {
 		p.send(m.Addr, nil)
 	}
-	if len(listeners) == 0 {
+	if len(targets) == 0 {
 		p.queue.clear() // a member that joins later gets all state at once
 		p.events.queue.clear()
 	}
@@ -39,9 +39,9 @@ func (p *Pool) tickGossip() {
 	}
 }
 
-// gossipsTo reports whether m gets gossip. Live members do. So do those that
+// isGossipTarget reports whether m gets gossip. Live members do. So do those that
 // died recently, because they can refute if they are alive after all.
-func (p *Pool) gossipsTo(m *member) bool {
+func (p *Pool) isGossipTarget(m *member) bool {
 	return m.State.Live() || m.State == Dead && p.now-m.changed < p.cfg.GossipToDead
 }
 
@@ -89,33 +89,33 @@ func newQueue(maxLen, maxBytes int) queue {
 
 // An update is one encoded section that waits to be sent.
 type update struct {
-	about string
-	data  []byte // nil once superseded; fill removes it from its tier
-	sent  int
+	key  string
+	data []byte // nil once superseded; fill removes it from its tier
+	sent int
 }
 
 // put adds an update about a member and replaces the old one. It returns false
 // if another update had to be dropped to make room.
-func (q *queue) put(about string, data []byte) bool {
-	if u := q.current[about]; u != nil && u.sent == 0 {
+func (q *queue) put(key string, data []byte) bool {
+	if u := q.current[key]; u != nil && u.sent == 0 {
 		q.bytes += len(data) - len(u.data)
 		u.data = data
 		return q.makeRoom(0, 0)
 	}
-	q.drop(about)
+	q.drop(key)
 	hadRoom := q.makeRoom(1, len(data))
-	u := &update{about: about, data: data}
-	q.current[about] = u
+	u := &update{key: key, data: data}
+	q.current[key] = u
 	q.bytes += len(data)
-	q.tier(0)
+	q.ensureTier(0)
 	q.tiers[0] = append(q.tiers[0], u)
 	return hadRoom
 }
 
 // drop removes the update about a member.
-func (q *queue) drop(about string) {
-	if u := q.current[about]; u != nil {
-		q.forget(u)
+func (q *queue) drop(key string) {
+	if u := q.current[key]; u != nil {
+		q.untrack(u)
 		u.data = nil
 		if q.superseded++; q.superseded > maxSuperseded+len(q.current) {
 			q.sweep()
@@ -123,9 +123,9 @@ func (q *queue) drop(about string) {
 	}
 }
 
-// forget takes an update out of current.
-func (q *queue) forget(u *update) {
-	delete(q.current, u.about)
+// untrack takes an update out of current.
+func (q *queue) untrack(u *update) {
+	delete(q.current, u.key)
 	q.bytes -= len(u.data)
 }
 
@@ -155,7 +155,7 @@ func (q *queue) evict() {
 			u := q.tiers[s][0]
 			q.tiers[s] = q.tiers[s][1:]
 			if u.data != nil {
-				q.forget(u)
+				q.untrack(u)
 				return
 			}
 			q.superseded--
@@ -163,8 +163,8 @@ func (q *queue) evict() {
 	}
 }
 
-func (q *queue) has(about string) bool { return q.current[about] != nil }
-func (q *queue) len() int              { return len(q.current) }
+func (q *queue) has(key string) bool { return q.current[key] != nil }
+func (q *queue) len() int            { return len(q.current) }
 
 // clear removes all updates.
 func (q *queue) clear() { *q = newQueue(q.maxLen, q.maxBytes) }
@@ -183,7 +183,7 @@ func (q *queue) fill(dst []byte, size, limit int, except string) []byte {
 			switch {
 			case u.data == nil: // superseded
 				q.superseded--
-			case u.about != except && skipped < skipLimit && len(dst)+len(u.data) <= size:
+			case u.key != except && skipped < skipLimit && len(dst)+len(u.data) <= size:
 				dst = append(dst, u.data...)
 				taken = append(taken, u)
 			default:
@@ -202,26 +202,26 @@ func (q *queue) fill(dst []byte, size, limit int, except string) []byte {
 			break
 		}
 	}
-	q.retire(taken, limit)
+	q.markSent(taken, limit)
 	return dst
 }
 
-// retire moves the updates that were just sent to the next tier, or removes
+// markSent moves the updates that were just sent to the next tier, or removes
 // them after their last time.
-func (q *queue) retire(taken []*update, limit int) {
+func (q *queue) markSent(taken []*update, limit int) {
 	// Oldest first, so that each tier stays sorted by age.
 	for _, u := range slices.Backward(taken) {
 		if u.sent++; u.sent >= limit {
-			q.forget(u)
+			q.untrack(u)
 			continue
 		}
-		q.tier(u.sent)
+		q.ensureTier(u.sent)
 		q.tiers[u.sent] = append(q.tiers[u.sent], u)
 	}
 }
 
-// tier makes sure that tier s exists.
-func (q *queue) tier(s int) {
+// ensureTier makes sure that tier s exists.
+func (q *queue) ensureTier(s int) {
 	for len(q.tiers) <= s {
 		q.tiers = append(q.tiers, nil)
 	}

@@ -16,20 +16,20 @@ type naiveQueue struct {
 }
 
 type naiveUpdate struct {
-	about, data string
-	sent, age   int
+	key, data string
+	sent, age int
 }
 
-func (q *naiveQueue) put(about, data string) {
+func (q *naiveQueue) put(key, data string) {
 	for i, u := range q.list {
-		if u.about == about && u.sent == 0 {
+		if u.key == key && u.sent == 0 {
 			q.list[i].data = data
 			return
 		}
 	}
-	q.list = slices.DeleteFunc(q.list, func(u naiveUpdate) bool { return u.about == about })
+	q.list = slices.DeleteFunc(q.list, func(u naiveUpdate) bool { return u.key == key })
 	q.age++
-	q.list = append(q.list, naiveUpdate{about: about, data: data, age: q.age})
+	q.list = append(q.list, naiveUpdate{key: key, data: data, age: q.age})
 }
 
 func (q *naiveQueue) fill(size, limit int, except string) string {
@@ -43,7 +43,7 @@ func (q *naiveQueue) fill(size, limit int, except string) string {
 	var out strings.Builder
 	var taken []int
 	for i, u := range q.list {
-		if u.about != except && out.Len()+len(u.data) <= size {
+		if u.key != except && out.Len()+len(u.data) <= size {
 			out.WriteString(u.data)
 			taken = append(taken, i)
 		}
@@ -66,18 +66,18 @@ func TestQueueMatchesASortedList(t *testing.T) {
 		var naive naiveQueue
 		limit := 1 + rng.IntN(6)
 		for step := range 200 {
-			about := fmt.Sprint("m", rng.IntN(12))
+			key := fmt.Sprint("m", rng.IntN(12))
 			switch k := rng.IntN(10); {
 			case k < 5:
 				data := strings.Repeat(string(rune('a'+rng.IntN(26))), 1+rng.IntN(9))
-				q.put(about, []byte(data))
-				naive.put(about, data)
+				q.put(key, []byte(data))
+				naive.put(key, data)
 			case k == 5:
-				q.drop(about)
-				naive.list = slices.DeleteFunc(naive.list, func(u naiveUpdate) bool { return u.about == about })
+				q.drop(key)
+				naive.list = slices.DeleteFunc(naive.list, func(u naiveUpdate) bool { return u.key == key })
 			default:
 				size := rng.IntN(40)
-				got, want := string(q.fill(nil, size, limit, about)), naive.fill(size, limit, about)
+				got, want := string(q.fill(nil, size, limit, key)), naive.fill(size, limit, key)
 				if got != want {
 					t.Fatalf("seed %d step %d: filled %q, want %q", seed, step, got, want)
 				}
@@ -151,7 +151,7 @@ func checkQueue(t *testing.T, q *queue) {
 // Here the updates, their bytes and the superseded updates stay within their
 // bounds. It does not matter whether the news is about many members or few,
 // nor that most of it is never sent.
-func TestQueueStaysWithinItsBoundUnderAFlood(t *testing.T) {
+func TestQueueStaysWithinLimitsUnderFlood(t *testing.T) {
 	for _, members := range []int{1, 100, 3000, 100_000} {
 		rng := rand.New(rand.NewPCG(1, uint64(members)))
 		q := newQueue(1000, 64<<10)

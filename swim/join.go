@@ -46,60 +46,60 @@ var errLeaving = errors.New("this member is leaving")
 // how it ended. The first node of a group need not join. A member of a group
 // may join another group, which makes one group of both.
 func (p *Pool) Join(now time.Duration, addr netip.AddrPort) {
-	p.at(now)
+	p.setNow(now)
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	j := &join{addr: addr, due: Never}
 	switch {
-	case p.departure.begun:
-		p.joinEnd(j, errLeaving)
+	case p.departure.started:
+		p.finishJoin(j, errLeaving)
 	case len(p.joins) >= maxJoins:
-		p.joinEnd(j, errBusy)
+		p.finishJoin(j, errBusy)
 	default:
 		p.joins = append(p.joins, j)
-		p.joinExchange(j, appendSection(nil, kindJoin, appendNode(nil, p.self.Name, p.self.ID, p.self.Addr)))
+		p.startJoinExchange(j, appendSection(nil, kindJoin, appendNode(nil, p.self.Name, p.self.ID, p.self.Addr)))
 	}
 }
 
-// joinExchange begins one of the two exchanges of a join.
-func (p *Pool) joinExchange(j *join, body []byte) {
+// startJoinExchange begins one of the two exchanges of a join.
+func (p *Pool) startJoinExchange(j *join, body []byte) {
 	x := exchange{purpose: forJoin, join: j, due: p.now + p.cfg.TCPTimeout}
-	if !p.exchange(x, j.addr, body) {
-		p.joinEnd(j, errBusy)
+	if !p.startExchange(x, j.addr, body) {
+		p.finishJoin(j, errBusy)
 	}
 }
 
-// joinEnd ends a join and reports the result.
-func (p *Pool) joinEnd(j *join, err error) {
+// finishJoin ends a join and reports the result.
+func (p *Pool) finishJoin(j *join, err error) {
 	p.joins = slices.DeleteFunc(p.joins, func(k *join) bool { return k == j })
-	var taken *ConflictError
+	var conflictErr *ConflictError
 	switch {
 	case err == nil:
-		p.trace(joins, j.addr, p.self.Incarnation)
-	case errors.As(err, &taken):
-		p.trace(isRefused, j.addr, taken.reason())
+		p.trace(traceJoined, j.addr, p.self.Incarnation)
+	case errors.As(err, &conflictErr):
+		p.trace(traceJoinRejected, j.addr, conflictErr.reason())
 	default:
-		p.trace(cannotJoin, j.addr, err)
+		p.trace(traceJoinFailed, j.addr, err)
 		err = fmt.Errorf("swim: join through %v: %w", j.addr, err)
 	}
 	p.out.Joins = append(p.out.Joins, JoinResult{Addr: j.addr, Err: err})
 }
 
-// joinReply handles the reply to either exchange.
-func (p *Pool) joinReply(j *join, sections []section, err error) {
+// handleJoinReply handles the reply to either exchange.
+func (p *Pool) handleJoinReply(j *join, sections []section, err error) {
 	switch {
 	case err != nil:
-		p.joinEnd(j, err)
-	case sections[0].kind == kindRefusal:
+		p.finishJoin(j, err)
+	case sections[0].kind == kindRejection:
 		n := &sections[0].node
-		p.joinEnd(j, &ConflictError{Name: p.self.Name, ID: string(n.ID), Addr: n.Addr, Holder: string(n.Name)})
+		p.finishJoin(j, &ConflictError{Name: p.self.Name, ID: string(n.ID), Addr: n.Addr, Holder: string(n.Name)})
 	case sections[0].kind != kindMembers:
-		p.joinEnd(j, errAnswer)
+		p.finishJoin(j, errUnexpectedReply)
 	case j.pushed:
 		p.merge(sections)
-		p.joinEnd(j, nil)
+		p.finishJoin(j, nil)
 	default:
-		if err := p.strangers(sections[0].records); err != nil {
-			p.joinEnd(j, err)
+		if err := p.checkAdmission(sections[0].records); err != nil {
+			p.finishJoin(j, err)
 			return
 		}
 		j.members = sections
@@ -112,12 +112,12 @@ func (p *Pool) joinReply(j *join, sections []section, err error) {
 // this node has moved, or there are two of it, on copies of one disk. A ping
 // to the other address tells which.
 func (p *Pool) checkDuplicate(j *join) {
-	r := j.elsewhere(p.self)
+	r := j.findDuplicate(p.self)
 	if r == nil {
-		p.joinPush(j)
+		p.pushJoinState(j)
 		return
 	}
-	findsDuplicate.Hit()
+	traceDuplicateFound.Hit()
 	p.duplicates = 1
 	j.duplicate = ConflictError{Name: p.self.Name, ID: p.self.ID, Addr: r.Addr, Holder: string(r.Name)}
 	j.seq = p.nextSeq()
@@ -125,16 +125,16 @@ func (p *Pool) checkDuplicate(j *join) {
 	p.send(r.Addr, appendPing(nil, j.seq, j.duplicate.Holder))
 }
 
-// elsewhere returns the record that says that this node is alive at another
+// findDuplicate returns the record that says that this node is alive at another
 // address, or nil. A record with the node's name comes before one with its ID.
-func (j *join) elsewhere(self *member) *record {
-	if r := j.find(func(r *record) bool { return string(r.Name) == self.Name }); r != nil && r.livesElsewhere(self) {
+func (j *join) findDuplicate(self *member) *record {
+	if r := j.find(func(r *record) bool { return string(r.Name) == self.Name }); r != nil && r.isLiveElsewhere(self) {
 		return r
 	}
-	return j.find(func(r *record) bool { return string(r.ID) == self.ID && r.livesElsewhere(self) })
+	return j.find(func(r *record) bool { return string(r.ID) == self.ID && r.isLiveElsewhere(self) })
 }
 
-func (r *record) livesElsewhere(from *member) bool { return r.state.Live() && r.Addr != from.Addr }
+func (r *record) isLiveElsewhere(self *member) bool { return r.state.Live() && r.Addr != self.Addr }
 
 // find returns the first record of the host's answer for which match holds, or
 // nil.
@@ -149,20 +149,20 @@ func (j *join) find(match func(*record) bool) *record {
 	return nil
 }
 
-// duplicateAck ends a join because another process has this node's name or ID.
+// handleDuplicateAck ends a join because another process has this node's name or ID.
 // It returns false if the ack belongs to no join.
-func (p *Pool) duplicateAck(seq sequence) bool {
-	j := p.joinOf(seq)
+func (p *Pool) handleDuplicateAck(seq sequence) bool {
+	j := p.joinAwaitingAck(seq)
 	if j == nil {
 		return false
 	}
-	p.joinEnd(j, &j.duplicate)
+	p.finishJoin(j, &j.duplicate)
 	return true
 }
 
-// joinOf returns the join that has sent a ping with this sequence number to a
+// joinAwaitingAck returns the join that has sent a ping with this sequence number to a
 // duplicate and still waits for the ack, or nil.
-func (p *Pool) joinOf(seq sequence) *join {
+func (p *Pool) joinAwaitingAck(seq sequence) *join {
 	for _, j := range p.joins {
 		if j.due != Never && j.seq == seq {
 			return j
@@ -176,59 +176,59 @@ func (p *Pool) tickJoins() {
 	for _, j := range p.joins {
 		if p.now >= j.due {
 			j.due = Never
-			p.joinPush(j)
+			p.pushJoinState(j)
 			return // the list may have changed; the others are still due
 		}
 	}
 }
 
-// joinPush merges the state of the group and begins the second exchange, which
+// pushJoinState merges the state of the group and begins the second exchange, which
 // tells the host of this member. Before that, this member goes above the
 // incarnation that the group remembers of it.
-func (p *Pool) joinPush(j *join) {
+func (p *Pool) pushJoinState(j *join) {
 	r := j.find(func(r *record) bool { return string(r.Name) == p.self.Name })
-	if r != nil && r.incarnation >= p.self.Incarnation && !(r.state == Alive && p.self.describedBy(r.claim)) {
-		joinOutlives.Hit()
+	if r != nil && r.incarnation >= p.self.Incarnation && !(r.state == Alive && p.self.matchesClaim(r.claim)) {
+		traceJoinRaisesIncarnation.Hit()
 		p.self.Incarnation = r.incarnation + 1
 		if !r.state.Live() {
-			p.event(Returned, p.self)
+			p.emitEvent(Returned, p.self)
 		}
 	}
 	p.merge(j.members)
 	j.members, j.pushed = nil, true
 	p.announce()
-	p.joinExchange(j, p.state())
+	p.startJoinExchange(j, p.encodeState())
 }
 
-// largeGroup is the size from which on a group sends a joining node all
+// largePoolSize is the size from which on a group sends a joining node all
 // members only once.
-const largeGroup = 100
+const largePoolSize = 100
 
-// admission answers a node that asks to join. If its name is free, the answer
+// handleJoinRequest answers a node that asks to join. If its name is free, the answer
 // contains the members; in a large group only those with the node's name or
 // ID. Otherwise the answer is a refusal that names the member with that name.
-func (p *Pool) admission(n claim) []byte {
-	m := p.named(string(n.Name))
+func (p *Pool) handleJoinRequest(n claim) []byte {
+	m := p.findByName(string(n.Name))
 	if m == nil || p.nameIsFree(m, n) {
-		if len(p.members.ring) <= largeGroup {
-			return p.state()
+		if len(p.members.ring) <= largePoolSize {
+			return p.encodeState()
 		}
-		var same []*member
+		var matches []*member
 		for _, m := range p.members.ring {
 			if m.ID == string(n.ID) || m.Name == string(n.Name) {
-				same = append(same, m)
+				matches = append(matches, m)
 			}
 		}
-		return p.stateOf(len(same), encodeRecords(same, p.now))
+		return p.encodeStateWith(len(matches), encodeRecords(matches, p.now))
 	}
-	p.conflict(n, m)
-	return appendSection(nil, kindRefusal, appendNode(nil, m.Name, m.ID, m.Addr))
+	p.reportConflict(n, m)
+	return appendSection(nil, kindRejection, appendNode(nil, m.Name, m.ID, m.Addr))
 }
 
-// named returns the member with a name. If there is none, it returns a live
+// findByName returns the member with a name. If there is none, it returns a live
 // member whose name differs only in upper and lower case, because people, DNS
 // and the catalog do not tell such names apart.
-func (p *Pool) named(name string) *member {
+func (p *Pool) findByName(name string) *member {
 	if m := p.members.byName[name]; m != nil {
 		return m
 	}

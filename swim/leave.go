@@ -9,13 +9,13 @@ import (
 
 // A departure is the state of this member's own Leave.
 type departure struct {
-	begun bool
-	until time.Duration // when it ends even if few members know of it
-	done  bool          // Effects.Left was returned; the Pool does nothing more
+	started bool
+	until   time.Duration // when it ends even if few members know of it
+	done    bool          // Effects.Left was returned; the Pool does nothing more
 }
 
 func (d *departure) deadline() time.Duration {
-	if d.begun && !d.done {
+	if d.started && !d.done {
 		return d.until
 	}
 	return Never
@@ -26,17 +26,17 @@ func (d *departure) deadline() time.Duration {
 // as any update, or after Config.LeaveTimeout. Until then the driver goes on
 // as before. Afterwards the Pool cannot be used any more.
 func (p *Pool) Leave(now time.Duration) {
-	p.at(now)
-	if p.departure.begun {
+	p.setNow(now)
+	if p.departure.started {
 		return
 	}
-	p.departure = departure{begun: true, until: p.now + p.cfg.LeaveTimeout}
+	p.departure = departure{started: true, until: p.now + p.cfg.LeaveTimeout}
 	p.probe = nil
 	p.self.State, p.self.changed = Left, p.now
-	p.trace(leaves, p.self.Incarnation)
+	p.trace(traceLeave, p.self.Incarnation)
 	p.announce()
-	if len(p.members.pick(p.cfg.Rand, 1, p.gossipsTo)) == 0 {
-		leavesAlone.Hit()
+	if len(p.members.pick(p.cfg.Rand, 1, p.isGossipTarget)) == 0 {
+		traceLeaveAlone.Hit()
 		p.queue.clear()
 	}
 	p.tickLeave()
@@ -45,13 +45,13 @@ func (p *Pool) Leave(now time.Duration) {
 // tickLeave ends the departure once the news is out of the queue.
 func (p *Pool) tickLeave() {
 	d := &p.departure
-	if !d.begun || d.done || p.queue.has(p.self.Name) && p.now < d.until {
+	if !d.started || d.done || p.queue.has(p.self.Name) && p.now < d.until {
 		return
 	}
 	d.done = true
 	p.out.Left = true
 	for _, j := range slices.Clone(p.joins) {
-		p.joinEnd(j, errLeaving)
+		p.finishJoin(j, errLeaving)
 	}
 }
 
@@ -70,19 +70,19 @@ var (
 // failed or left. Until then some members may not have heard that it was
 // pruned, and their old state must not bring it back.
 func (p *Pool) ForceLeave(now time.Duration, name string, prune bool) error {
-	p.at(now)
+	p.setNow(now)
 	m := p.members.byName[name]
-	order := Left
+	newState := Left
 	if prune {
-		order = Pruned
+		newState = Pruned
 	}
 	switch {
 	case m == nil || m.State == Pruned && !prune:
 		return fmt.Errorf("swim: force %q to leave: %w", name, ErrNoMember)
 	case m.State.Live():
 		return fmt.Errorf("swim: force %q to leave: %w", name, ErrLive)
-	case m.State < order:
-		p.end(m, standing{order, m.Incarnation}, p.self.Name)
+	case m.State < newState:
+		p.markDeadOrLeft(m, versionedState{newState, m.Incarnation}, p.self.Name)
 	}
 	return nil
 }

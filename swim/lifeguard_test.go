@@ -15,14 +15,14 @@ import (
 // lifeguard IV-B: the timeout is Max without a confirmation and Min with K of
 // them, and falls with the logarithm between.
 func TestSuspicionTimeoutShrinksWithIndependentConfirmations(t *testing.T) {
-	const least, most = 4 * time.Second, 24 * time.Second
+	const shortest, longest = 4 * time.Second, 24 * time.Second
 	for _, c := range []struct {
 		confirmed, k int
 		want         float64 // seconds
 	}{
 		{0, 3, 24}, {1, 3, 14}, {2, 3, 8.150}, {3, 3, 4}, {4, 3, 4}, {0, 0, 4}, {0, 1, 24}, {1, 1, 4},
 	} {
-		if got := suspicionTimeout(least, most, c.confirmed, c.k).Seconds(); math.Abs(got-c.want) > 0.001 {
+		if got := suspicionTimeout(shortest, longest, c.confirmed, c.k).Seconds(); math.Abs(got-c.want) > 0.001 {
 			t.Errorf("%d of %d confirmations: %.3f s, want %.3f s", c.confirmed, c.k, got, c.want)
 		}
 	}
@@ -30,9 +30,9 @@ func TestSuspicionTimeoutShrinksWithIndependentConfirmations(t *testing.T) {
 
 // lifeguard IV-B: Min = alpha * log10(n) * protocol period; below 10 members
 // the logarithm counts as 1.
-func TestShortestSuspicionGrowsWithTheLogarithmOfTheGroup(t *testing.T) {
+func TestMinSuspicionTimeoutGrowsLogarithmically(t *testing.T) {
 	for n, want := range map[int]float64{0: 4, 1: 4, 10: 4, 100: 8, 1000: 12} {
-		if got := shortestSuspicion(4, n, time.Second).Seconds(); math.Abs(got-want) > 1e-6 {
+		if got := minSuspicionTimeout(4, n, time.Second).Seconds(); math.Abs(got-want) > 1e-6 {
 			t.Errorf("n = %d: %.3f s, want %.3f s", n, got, want)
 		}
 	}
@@ -59,39 +59,39 @@ func TestConfirmationCountsOncePerAccuser(t *testing.T) {
 func TestLocalHealthMultiplierStaysInItsBounds(t *testing.T) {
 	a := awareness{max: 8}
 	a.add(-1)
-	if a.score != 0 || a.stretch(time.Second) != time.Second {
-		t.Errorf("healthy: score %d, 1 s stretched to %v", a.score, a.stretch(time.Second))
+	if a.score != 0 || a.scale(time.Second) != time.Second {
+		t.Errorf("healthy: score %d, 1 s stretched to %v", a.score, a.scale(time.Second))
 	}
 	for range 6 {
 		a.add(2)
 	}
-	if a.score != 8 || a.stretch(time.Second) != 9*time.Second {
-		t.Errorf("ill: score %d, 1 s stretched to %v", a.score, a.stretch(time.Second))
+	if a.score != 8 || a.scale(time.Second) != 9*time.Second {
+		t.Errorf("ill: score %d, 1 s stretched to %v", a.score, a.scale(time.Second))
 	}
 }
 
 // lifeguard IV-A: a failed probe counts 1, a failed probe with a missed nack
 // 2, a refutation 1 and a successful probe -1.
 func TestEventsThatMoveTheLocalHealthMultiplier(t *testing.T) {
-	g := newGroup(t, 1)
-	g.settled(3)
+	g := newCluster(t, 1)
+	g.startConverged(3)
 	p := g.node("n1").pool
 	m := p.members.byName["n2"]
 	for _, c := range []struct {
-		what string
+		name string
 		do   func()
 		want int
 	}{
-		{"failed probe, all nacks", func() { p.probeFailed(&probe{target: m, asked: 2, nacks: 2}) }, 1},
-		{"failed probe, a nack missing", func() { p.probeFailed(&probe{target: m, asked: 2, nacks: 1}) }, 3},
-		{"acked probe", func() { p.probe = &probe{target: m, seq: 7}; p.ack(7) }, 2},
-		{"ack of another probe", func() { p.probe = &probe{target: m, seq: 7}; p.ack(8) }, 2},
+		{"failed probe, all nacks", func() { p.probeFailed(&probe{target: m, pingReqs: 2, nacks: 2}) }, 1},
+		{"failed probe, a nack missing", func() { p.probeFailed(&probe{target: m, pingReqs: 2, nacks: 1}) }, 3},
+		{"acked probe", func() { p.probe = &probe{target: m, seq: 7}; p.handleAck(7) }, 2},
+		{"ack of another probe", func() { p.probe = &probe{target: m, seq: 7}; p.handleAck(8) }, 2},
 		{"had to refute", func() {
-			p.hear(claim{standing: standing{Suspect, 9}, Name: []byte("n1"), ID: []byte("id1"), accuser: []byte("n2")})
+			p.applyUpdate(claim{versionedState: versionedState{Suspect, 9}, Name: []byte("n1"), ID: []byte("id1"), accuser: []byte("n2")})
 		}, 3},
 	} {
 		if c.do(); p.health.score != c.want {
-			t.Errorf("%s: multiplier %d, want %d", c.what, p.health.score, c.want)
+			t.Errorf("%s: multiplier %d, want %d", c.name, p.health.score, c.want)
 		}
 	}
 }
@@ -104,17 +104,17 @@ func TestStalledMembersCauseFewFalsePositives(t *testing.T) {
 	testdepth.SkipIfShort(t, "it compares many runs of 32 members")
 	falsePositives := func(disable Disable) (count int) {
 		for seed := range uint64(3) {
-			g := newGroup(t, seed)
+			g := newCluster(t, seed)
 			g.conf = func(c *Config) {
 				c.Disable = disable
 				c.Disable.StreamProbe = true
 				c.SuspicionMult = 5
 			}
-			g.settled(32)
+			g.startConverged(32)
 			for i, n := range g.nodes[:4] {
 				n.stall = stall{12 * time.Second, time.Millisecond, g.now + time.Duration(i)*100*time.Millisecond}
 			}
-			g.onEv = func(_ *node, e Event) {
+			g.onEvent = func(_ *node, e Event) {
 				if e.Kind == Failed && g.node(e.Member.Name).stall.blocked == 0 {
 					count++
 				}
@@ -123,27 +123,27 @@ func TestStalledMembersCauseFewFalsePositives(t *testing.T) {
 		}
 		return count
 	}
-	plain := falsePositives(Disable{Health: true, Suspicion: true, Buddy: true})
-	guarded := falsePositives(Disable{})
-	t.Logf("failures reported of healthy members: SWIM %d, Lifeguard %d", plain, guarded)
-	if plain < 50 || guarded*5 > plain {
-		t.Errorf("false positives: SWIM %d, Lifeguard %d; want less than a fifth", plain, guarded)
+	plainSWIM := falsePositives(Disable{Health: true, Suspicion: true, Buddy: true})
+	lifeguard := falsePositives(Disable{})
+	t.Logf("failures reported of healthy members: SWIM %d, Lifeguard %d", plainSWIM, lifeguard)
+	if plainSWIM < 50 || lifeguard*5 > plainSWIM {
+		t.Errorf("false positives: SWIM %d, Lifeguard %d; want less than a fifth", plainSWIM, lifeguard)
 	}
 }
 
 // lifeguard V: a real failure is declared nearly as early as in SWIM, because
 // confirmations arrive quickly.
-func TestFailureIsDeclaredNearlyAsFastAsBySWIM(t *testing.T) {
+func TestLifeguardDetectsFailureNearlyAsFastAsSWIM(t *testing.T) {
 	testdepth.SkipIfShort(t, "it compares many runs of 32 members")
 	latency := func(disable Disable) time.Duration {
 		var total time.Duration
 		for seed := range uint64(10) {
-			g := newGroup(t, seed)
+			g := newCluster(t, seed)
 			g.conf = func(c *Config) { c.Disable = disable; c.SuspicionMult = 5 }
-			g.settled(32)
+			g.startConverged(32)
 			g.run(10 * time.Second)
 			failed := 0
-			g.onEv = func(_ *node, e Event) {
+			g.onEvent = func(_ *node, e Event) {
 				if e.Kind == Failed {
 					failed++
 				}
@@ -157,9 +157,9 @@ func TestFailureIsDeclaredNearlyAsFastAsBySWIM(t *testing.T) {
 		}
 		return total / 10
 	}
-	plain, guarded := latency(Disable{Health: true, Suspicion: true, Buddy: true}), latency(Disable{})
-	if guarded > plain*14/10 {
-		t.Errorf("all know of a failure after %v with Lifeguard, %v with SWIM", guarded, plain)
+	plainSWIM, lifeguard := latency(Disable{Health: true, Suspicion: true, Buddy: true}), latency(Disable{})
+	if lifeguard > plainSWIM*14/10 {
+		t.Errorf("all know of a failure after %v with Lifeguard, %v with SWIM", lifeguard, plainSWIM)
 	}
-	t.Logf("all know of a failure after %v with SWIM, %v with Lifeguard", plain, guarded)
+	t.Logf("all know of a failure after %v with SWIM, %v with Lifeguard", plainSWIM, lifeguard)
 }

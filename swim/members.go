@@ -18,15 +18,15 @@ type member struct {
 	State       State
 }
 
-// public returns m in its exported form.
-func (m *member) public() Member {
+// toMember returns m in its exported form.
+func (m *member) toMember() Member {
 	return Member{
 		Name: m.Name, ID: m.ID, Addr: m.Addr, Tags: m.Tags,
 		State: m.State, Incarnation: m.Incarnation, Protocols: m.Protocols,
 	}
 }
 
-func (m *member) standing() standing { return standing{m.State, m.Incarnation} }
+func (m *member) versionedState() versionedState { return versionedState{m.State, m.Incarnation} }
 
 // members is the group as this member sees it. Lookups by name use the map.
 // Loops use the ring, so that nothing depends on the order of the map.
@@ -48,9 +48,9 @@ type members struct {
 	encodedAt time.Duration
 }
 
-// encodedFor is how long encoded may be used. It contains how many seconds ago
+// encodedTTL is how long encoded may be used. It contains how many seconds ago
 // a member failed or left, which changes with the time.
-const encodedFor = time.Second
+const encodedTTL = time.Second
 
 // records returns the ring as a push-pull sends it.
 func (s *members) records(now time.Duration) []byte {
@@ -63,7 +63,7 @@ func (s *members) records(now time.Duration) []byte {
 
 // expire drops the encoded ring when it is too old.
 func (s *members) expire(now time.Duration) {
-	if now-s.encodedAt >= encodedFor {
+	if now-s.encodedAt >= encodedTTL {
 		s.encoded = nil
 	}
 }
@@ -72,9 +72,9 @@ func (s *members) expire(now time.Duration) {
 func (s *members) insert(m *member, rng *rand.Rand) {
 	s.encoded = nil
 	s.byName[m.Name] = m
-	at := rng.IntN(len(s.ring) + 1)
-	s.ring = slices.Insert(s.ring, at, m)
-	if at < s.next {
+	pos := rng.IntN(len(s.ring) + 1)
+	s.ring = slices.Insert(s.ring, pos, m)
+	if pos < s.next {
 		s.next++ // the same member is still the next to probe
 	}
 	if m.State.Live() {
@@ -100,21 +100,21 @@ func (s *members) advance(rng *rand.Rand) *member {
 
 // pick returns k different random members for which fit holds. If there are
 // fewer, it returns all of them.
-func (s *members) pick(rng *rand.Rand, k int, fit func(*member) bool) []*member {
+func (s *members) pick(rng *rand.Rand, k int, eligible func(*member) bool) []*member {
 	var picked []*member
 	n := len(s.ring)
-	take := func(m *member) {
-		if len(picked) < k && fit(m) && !slices.Contains(picked, m) {
+	consider := func(m *member) {
+		if len(picked) < k && eligible(m) && !slices.Contains(picked, m) {
 			picked = append(picked, m)
 		}
 	}
 	for i := 0; i < 4*k && len(picked) < k && n > 0; i++ {
-		take(s.ring[rng.IntN(n)])
+		consider(s.ring[rng.IntN(n)])
 	}
 	if len(picked) < k && n > 0 { // few members fit: look at all, from a random place
 		start := rng.IntN(n)
 		for i := range n {
-			take(s.ring[(start+i)%n])
+			consider(s.ring[(start+i)%n])
 		}
 	}
 	return picked
@@ -122,12 +122,12 @@ func (s *members) pick(rng *rand.Rand, k int, fit func(*member) bool) []*member 
 
 // remove takes the members for which gone holds out of the group and returns
 // them.
-func (s *members) remove(gone func(*member) bool) []*member {
+func (s *members) remove(shouldRemove func(*member) bool) []*member {
 	var removed []*member
 	kept := s.ring[:0]
 	next := s.next
 	for i, m := range s.ring {
-		if !gone(m) {
+		if !shouldRemove(m) {
 			kept = append(kept, m)
 			continue
 		}
@@ -144,7 +144,7 @@ func (s *members) remove(gone func(*member) bool) []*member {
 
 // set changes the standing of a member and keeps the count of live members
 // right.
-func (s *members) set(m *member, st standing, now time.Duration) {
+func (s *members) set(m *member, st versionedState, now time.Duration) {
 	s.encoded = nil
 	if m.State.Live() && !st.state.Live() {
 		s.live--
@@ -158,8 +158,8 @@ func (s *members) set(m *member, st standing, now time.Duration) {
 	m.State, m.Incarnation = st.state, st.incarnation
 }
 
-// reapLater makes sure that m is forgotten when ReapAfter has passed.
-func (p *Pool) reapLater(m *member) {
+// scheduleReap makes sure that m is forgotten when ReapAfter has passed.
+func (p *Pool) scheduleReap(m *member) {
 	p.timers.reap = min(p.timers.reap, m.changed+p.cfg.ReapAfter)
 }
 
@@ -169,22 +169,22 @@ func (p *Pool) tickReap() {
 		return
 	}
 	p.timers.reap = Never
-	gone := p.members.remove(func(m *member) bool {
+	reaped := p.members.remove(func(m *member) bool {
 		if m.State.Live() {
 			return false
 		}
 		if p.now-m.changed >= p.cfg.ReapAfter {
 			return true
 		}
-		p.reapLater(m)
+		p.scheduleReap(m)
 		return false
 	})
-	for _, m := range gone {
+	for _, m := range reaped {
 		p.queue.drop(m.Name)
 		p.coordinates.Forget(m.Name)
-		p.trace(forgotten, m, m.State, m.changed)
+		p.trace(traceMemberReaped, m, m.State, m.changed)
 		if m.State != Pruned { // a pruned member left the lists long ago
-			p.event(Reaped, m)
+			p.emitEvent(Reaped, m)
 		}
 	}
 }

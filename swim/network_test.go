@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-func (g *group) severed(from, to int) bool { return g.cut != nil && g.cut(from, to) }
+func (g *cluster) isLinkDown(from, to int) bool { return g.linkDown != nil && g.linkDown(from, to) }
 
-func (g *group) delay() time.Duration {
+func (g *cluster) delay() time.Duration {
 	d := g.latency
 	if g.jitter > 0 {
 		d += time.Duration(g.rng.Int64N(int64(g.jitter)))
@@ -17,7 +17,7 @@ func (g *group) delay() time.Duration {
 	return d
 }
 
-func (g *group) packet(n *node, pk Packet) {
+func (g *cluster) sendPacket(n *node, pk Packet) {
 	g.sent++
 	if max := n.pool.cfg.PacketSize; len(pk.Data) > max {
 		g.t.Fatalf("%s sends a datagram of %d bytes, at most %d", n.name, len(pk.Data), max)
@@ -30,29 +30,29 @@ func (g *group) packet(n *node, pk Packet) {
 	}
 	from, to := n.host, hostOf(pk.To)
 	g.schedule(g.delay(), func() {
-		if m := g.at(to); m != nil && !g.severed(from, to) {
+		if m := g.nodeAt(to); m != nil && !g.isLinkDown(from, to) {
 			g.deliver(m, func() { m.pool.Packet(g.now, hostAddr(from), pk.Data) })
 		}
 	})
 }
 
 // deliver passes something to a node, later if the node is slow or stalled.
-func (g *group) deliver(m *node, do func()) {
-	late := m.slow
-	if until := m.stall.until(g.now); until > g.now {
-		late += until - g.now + time.Microsecond // its timers fire before it reads
+func (g *cluster) deliver(m *node, do func()) {
+	delay := m.slow
+	if until := m.stall.resumeAt(g.now); until > g.now {
+		delay += until - g.now + time.Microsecond // its timers fire before it reads
 	}
-	if late > 0 {
-		g.schedule(late, func() {
+	if delay > 0 {
+		g.schedule(delay, func() {
 			if m.up {
 				do()
-				g.serve(m)
+				g.applyEffects(m)
 			}
 		})
 		return
 	}
 	do()
-	g.serve(m)
+	g.applyEffects(m)
 }
 
 var (
@@ -60,19 +60,19 @@ var (
 	errClosed  = errors.New("connection closed by the other side")
 )
 
-func (g *group) stream(n *node, s Stream) {
+func (g *cluster) sendStream(n *node, s Stream) {
 	from, to := n.host, hostOf(s.To)
 	reply := func(b []byte, err error) {
 		g.schedule(g.delay(), func() {
-			if n.up && (g.datagramsOnly || !g.severed(to, from)) {
+			if n.up && (g.datagramsOnly || !g.isLinkDown(to, from)) {
 				g.deliver(n, func() { n.pool.StreamReply(g.now, s.ID, b, err) })
 			}
 		})
 	}
 	g.schedule(2*g.delay(), func() {
-		m := g.at(to)
+		m := g.nodeAt(to)
 		switch {
-		case !g.datagramsOnly && g.severed(from, to): // times out
+		case !g.datagramsOnly && g.isLinkDown(from, to): // times out
 		case m == nil:
 			reply(nil, errRefused)
 		default:

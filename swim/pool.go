@@ -75,7 +75,7 @@ type timers struct {
 // joins them or they join it. The error says which part of the configuration
 // is not acceptable.
 func New(now time.Duration, cfg Config) (*Pool, error) {
-	if err := cfg.check(); err != nil {
+	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
 	tags, err := encodeTags(cfg.Tags)
@@ -100,10 +100,10 @@ func New(now time.Duration, cfg Config) (*Pool, error) {
 	p.seq = sequence(cfg.Rand.Uint32())
 	p.coordinates = newCoordinates(p.seq)
 	p.timers = timers{
-		probe:     p.later(cfg.ProbeInterval),
+		probe:     p.randomDeadline(cfg.ProbeInterval),
 		gossip:    Never,
-		pushPull:  p.later(cfg.PushPullInterval),
-		reconnect: p.later(cfg.ReconnectInterval),
+		pushPull:  p.randomDeadline(cfg.PushPullInterval),
+		reconnect: p.randomDeadline(cfg.ReconnectInterval),
 		reap:      Never,
 	}
 	if cfg.FirstProbe > 0 {
@@ -112,8 +112,8 @@ func New(now time.Duration, cfg Config) (*Pool, error) {
 	return p, nil
 }
 
-// at sets the time of the current call.
-func (p *Pool) at(now time.Duration) { p.now = max(p.now, now) }
+// setNow sets the time of the current call.
+func (p *Pool) setNow(now time.Duration) { p.now = max(p.now, now) }
 
 // Deadline returns when Tick must be called next, or Never.
 func (p *Pool) Deadline() time.Duration {
@@ -139,7 +139,7 @@ func (p *Pool) Deadline() time.Duration {
 
 // Tick does what is due at the time now. It may be called at any time.
 func (p *Pool) Tick(now time.Duration) {
-	p.at(now)
+	p.setNow(now)
 	if p.departure.done {
 		return
 	}
@@ -158,7 +158,7 @@ func (p *Pool) Tick(now time.Duration) {
 // malformed or belongs to another group is counted and dropped. The Pool does
 // not keep b.
 func (p *Pool) Packet(now time.Duration, from netip.AddrPort, b []byte) {
-	p.at(now)
+	p.setNow(now)
 	p.stats.Traffic.PacketsIn++
 	p.stats.Traffic.BytesIn += uint64(len(b))
 	if p.departure.done {
@@ -168,23 +168,23 @@ func (p *Pool) Packet(now time.Duration, from netip.AddrPort, b []byte) {
 		p.stats.Dropped.Oversized++
 		return
 	}
-	sections, err := p.open(p.inbox[:0], b)
+	sections, err := p.decodeMessage(p.inbox[:0], b)
 	if err != nil {
 		return
 	}
-	p.endSilence()
+	p.recordContact()
 	p.accused = false
 	for i := range sections {
-		p.section(from, &sections[i])
+		p.handleSection(from, &sections[i])
 	}
-	p.answer(from, sections)
+	p.respond(from, sections)
 	clear(sections) // the sections share memory with b
 	p.inbox = sections[:0]
 	p.tickLeave()
 }
 
-// open decodes a message. If the message has to be dropped, open counts it.
-func (p *Pool) open(dst []section, b []byte) ([]section, error) {
+// decodeMessage decodes a message. If the message has to be dropped, open counts it.
+func (p *Pool) decodeMessage(dst []section, b []byte) ([]section, error) {
 	r, err := openMessage(b, p.cfg.Label)
 	if err != nil {
 		p.stats.Dropped.count(err)
@@ -199,16 +199,16 @@ func (p *Pool) open(dst []section, b []byte) ([]section, error) {
 	return sections, nil
 }
 
-// answer replies to the ping in a datagram. It runs after the news in the
+// respond replies to the ping in a datagram. It runs after the news in the
 // datagram was handled, so the ack can already refute that news.
 //
 // A datagram without a ping gets an answer only if it says that this member is
 // not alive. Perhaps only the sender believes that. Then no gossip would bring
 // it the refutation.
-func (p *Pool) answer(from netip.AddrPort, sections []section) {
+func (p *Pool) respond(from netip.AddrPort, sections []section) {
 	for i := range sections {
 		if s := &sections[i]; s.kind == kindPing {
-			p.answerPing(from, &s.probe)
+			p.handlePing(from, &s.probe)
 			return // one answer per datagram: only an attacker sends more pings, to flood a forged address
 		}
 	}
@@ -217,23 +217,23 @@ func (p *Pool) answer(from netip.AddrPort, sections []section) {
 	}
 }
 
-// section handles one section of a datagram, except a ping, which answer
+// handleSection handles one section of a datagram, except a ping, which answer
 // handles. It ignores sections that belong on a stream.
-func (p *Pool) section(from netip.AddrPort, s *section) {
+func (p *Pool) handleSection(from netip.AddrPort, s *section) {
 	switch s.kind {
 	case kindAck:
 		p.updateCoordinate(from, &s.probe)
-		p.ack(s.probe.seq)
+		p.handleAck(s.probe.seq)
 	case kindNack:
-		p.nack(s.probe.seq)
+		p.handleNack(s.probe.seq)
 	case kindPingReq:
-		p.relay(from, &s.probe)
+		p.handlePingReq(from, &s.probe)
 	case kindAlive, kindSuspect, kindDead, kindLeft, kindPruned:
-		p.hear(s.claim)
+		p.applyUpdate(s.claim)
 	case kindClock:
-		p.hearClock(s.clock)
+		p.witnessClock(s.clock)
 	case kindEvent:
-		p.hearEvent(*s.event)
+		p.receiveEvent(*s.event)
 	}
 }
 
@@ -241,27 +241,27 @@ func (p *Pool) section(from netip.AddrPort, s *section) {
 // many updates as fit. News of members goes in first, so that a flood of user
 // events cannot delay it. User events get the room that is left. Nothing is
 // sent if there is nothing to say. News of members is sent together with the
-// clock of user events: see hearClock.
+// clock of user events: see witnessClock.
 func (p *Pool) send(to netip.AddrPort, control []byte) { p.sendExcept(to, control, "") }
 
 // sendExcept is send without the queued updates about one member. The caller
 // has put news of that member into the control section.
 func (p *Pool) sendExcept(to netip.AddrPort, control []byte, except string) {
 	b := appendHeader(p.scratch[:0], p.cfg.Label)
-	empty := len(b)
+	headerLen := len(b)
 	b = append(b, control...)
 	before, clock := len(b), p.events.appendClock(nil)
-	if b = p.queue.fill(b, p.cfg.PacketSize-len(clock), p.retransmits(), except); len(b) > before {
+	if b = p.queue.fill(b, p.cfg.PacketSize-len(clock), p.retransmitLimit(), except); len(b) > before {
 		b = append(b, clock...)
 	}
-	b = p.events.queue.fill(b, p.cfg.PacketSize, p.retransmits(), "")
+	b = p.events.queue.fill(b, p.cfg.PacketSize, p.retransmitLimit(), "")
 	p.scratch = b
-	if len(b) == empty {
+	if len(b) == headerLen {
 		return
 	}
 	p.stats.Traffic.PacketsOut++
 	p.stats.Traffic.BytesOut += uint64(len(b))
-	p.out.Packets = append(p.out.Packets, Packet{To: to, Data: slices.Clone(seal(b))})
+	p.out.Packets = append(p.out.Packets, Packet{To: to, Data: slices.Clone(setChecksum(b))})
 }
 
 // Effects returns what the driver must do now. Each effect is returned once.
@@ -281,9 +281,9 @@ func (p *Pool) HasEffects() bool {
 // name. This member is among them.
 func (p *Pool) Members() []Member {
 	list := make([]Member, 0, len(p.members.ring)+1)
-	list = append(list, p.self.public())
+	list = append(list, p.self.toMember())
 	for _, m := range p.members.ring {
-		list = append(list, m.public())
+		list = append(list, m.toMember())
 	}
 	slices.SortFunc(list, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return list
@@ -295,7 +295,7 @@ func (p *Pool) Member(name string) (Member, bool) {
 	if m == nil {
 		return Member{}, false
 	}
-	return m.public(), true
+	return m.toMember(), true
 }
 
 // MemberByID returns the member with that ID, if one is known. A node that
@@ -320,11 +320,11 @@ func (p *Pool) MemberByID(id string) (Member, bool) {
 	if found == nil {
 		return Member{}, false
 	}
-	return found.public(), true
+	return found.toMember(), true
 }
 
 // Self returns this member.
-func (p *Pool) Self() Member { return p.self.public() }
+func (p *Pool) Self() Member { return p.self.toMember() }
 
 // Alive returns how many members are alive or suspected, including this one.
 func (p *Pool) Alive() int { return p.members.live }
@@ -333,12 +333,12 @@ func (p *Pool) Alive() int { return p.members.live }
 // must not modify the tags afterwards. If they are larger than MaxTags,
 // SetTags returns an error and changes nothing.
 func (p *Pool) SetTags(now time.Duration, tags map[string]string) error {
-	p.at(now)
+	p.setNow(now)
 	encoded, err := encodeTags(tags)
 	if err != nil {
 		return err
 	}
-	if encoded == p.self.tags || p.departure.begun {
+	if encoded == p.self.tags || p.departure.started {
 		return nil
 	}
 	d := *p.self.description
@@ -349,14 +349,14 @@ func (p *Pool) SetTags(now time.Duration, tags map[string]string) error {
 	return nil
 }
 
-// event adds an event about m to the effects.
-func (p *Pool) event(kind EventKind, m *member) {
-	p.out.Events = append(p.out.Events, Event{Kind: kind, Member: m.public()})
+// emitEvent adds an event about m to the effects.
+func (p *Pool) emitEvent(kind EventKind, m *member) {
+	p.out.Events = append(p.out.Events, Event{Kind: kind, Member: m.toMember()})
 }
 
-// later returns a random time within the interval that starts now. So members
+// randomDeadline returns a random time within the interval that starts now. So members
 // that started together do not act together.
-func (p *Pool) later(interval time.Duration) time.Duration {
+func (p *Pool) randomDeadline(interval time.Duration) time.Duration {
 	if interval <= 0 {
 		return Never
 	}

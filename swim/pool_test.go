@@ -14,7 +14,7 @@ import (
 )
 
 // A configuration that cannot work is refused with the reason.
-func TestInvalidConfigurationIsRefused(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	for _, c := range []struct {
 		change func(*Config)
 		want   string
@@ -47,7 +47,7 @@ func TestInvalidConfigurationIsRefused(t *testing.T) {
 // Beyond 32 members each doubling of the group adds one interval.
 func TestPushPullIntervalGrowsWithTheLogarithm(t *testing.T) {
 	for n, want := range map[int]time.Duration{1: 1, 32: 1, 33: 2, 64: 2, 65: 3, 128: 3, 1024: 6, 1025: 7} {
-		if got := pushPullEvery(time.Second, n); got != want*time.Second {
+		if got := scalePushPullInterval(time.Second, n); got != want*time.Second {
 			t.Errorf("n = %d: every %v, want %v s", n, got, int(want))
 		}
 	}
@@ -56,10 +56,10 @@ func TestPushPullIntervalGrowsWithTheLogarithm(t *testing.T) {
 // Relays, joins, exchanges and remembered conflicts are bounded. What exceeds
 // a bound is counted.
 func TestRelaysAndExchangesAreBounded(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	m := p.members.byName["db-1"]
 	for i := range maxRelays + 10 {
-		p.Packet(1, hostAddr(2), message(appendPingReq(nil, sequence(i), m, true)))
+		p.Packet(1, hostAddr(2), buildMessage(appendPingReq(nil, sequence(i), m, true)))
 	}
 	if len(p.relays) != maxRelays || p.Stats().Dropped.Full != 10 {
 		t.Errorf("%d relays, %d dropped", len(p.relays), p.Stats().Dropped.Full)
@@ -72,14 +72,14 @@ func TestRelaysAndExchangesAreBounded(t *testing.T) {
 		t.Errorf("%d joins, %d refused: %v", len(p.joins), len(e.Joins), e.Joins)
 	}
 	for range maxExchanges {
-		p.exchange(exchange{purpose: forPushPull, due: Never}, m.Addr, p.state())
+		p.startExchange(exchange{purpose: forPushPull, due: Never}, m.Addr, p.encodeState())
 	}
 	if len(p.exchanges) != maxExchanges {
 		t.Errorf("%d exchanges", len(p.exchanges))
 	}
 	for i := range 3 * maxConflicts {
 		rival := &member{description: &description{Name: "db-1", ID: fmt.Sprint(i), Protocols: supported, Addr: hostAddr(50 + i)}, Incarnation: 9}
-		p.Packet(3, hostAddr(2), message(appendClaim(nil, rival, "")))
+		p.Packet(3, hostAddr(2), buildMessage(appendClaim(nil, rival, "")))
 	}
 	if len(p.conflicts) > maxConflicts {
 		t.Errorf("%d conflicts remembered", len(p.conflicts))
@@ -91,9 +91,9 @@ func TestRelaysAndExchangesAreBounded(t *testing.T) {
 }
 
 // Each relay and each exchange ends, so they cannot accumulate.
-func TestRelaysAndExchangesEndInTime(t *testing.T) {
-	p := fuzzPool(t)
-	p.Packet(1, hostAddr(2), message(appendPingReq(nil, 5, p.members.byName["db-1"], true)))
+func TestRelaysAndExchangesTimeOut(t *testing.T) {
+	p := newTestPool(t)
+	p.Packet(1, hostAddr(2), buildMessage(appendPingReq(nil, 5, p.members.byName["db-1"], true)))
 	p.Join(1, hostAddr(9))
 	for p.Deadline() < time.Minute {
 		p.Tick(p.Deadline())
@@ -101,49 +101,49 @@ func TestRelaysAndExchangesEndInTime(t *testing.T) {
 	if len(p.relays)+len(p.joins) > 0 {
 		t.Errorf("%d relays, %d joins after a minute", len(p.relays), len(p.joins))
 	}
-	var ended error
+	var joinErr error
 	for _, j := range p.Effects().Joins {
-		ended = j.Err
+		joinErr = j.Err
 	}
-	if !errors.Is(ended, errTimeout) {
-		t.Errorf("the join ended with %v", ended)
+	if !errors.Is(joinErr, errTimeout) {
+		t.Errorf("the join ended with %v", joinErr)
 	}
 }
 
 func TestAckCountsOnlyForItsOwnPing(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	for p.probe == nil {
 		p.Tick(p.Deadline())
 	}
 	seq := p.probe.seq
 	for _, other := range []sequence{seq - 1, seq + 1, 0} {
-		p.Packet(p.now, hostAddr(2), message(appendAck(nil, kindAck, other, nil)))
+		p.Packet(p.now, hostAddr(2), buildMessage(appendAck(nil, kindAck, other, nil)))
 		if p.probe == nil {
 			t.Fatalf("an ack of %d ended probe %d", other, seq)
 		}
 	}
-	p.Tick(p.probe.half) // now by stream too
+	p.Tick(p.probe.indirectAt) // now by stream too
 	stream := p.lastID
-	p.StreamReply(p.now, stream, message(appendAck(nil, kindAck, seq+1, nil)), nil)
+	p.StreamReply(p.now, stream, buildMessage(appendAck(nil, kindAck, seq+1, nil)), nil)
 	if p.probe == nil {
 		t.Fatal("an ack of another probe by stream ended it")
 	}
-	p.Packet(p.now, hostAddr(2), message(appendAck(nil, kindAck, seq, nil)))
+	p.Packet(p.now, hostAddr(2), buildMessage(appendAck(nil, kindAck, seq, nil)))
 	if p.probe != nil {
 		t.Error("its own ack did not end the probe")
 	}
 }
 
-// told returns a members section that contains only m.
-func told(m *member, now time.Duration) []byte {
-	return message(appendSection(nil, kindMembers, append(wire.AppendUvarint(nil, 1), appendRecord(nil, m, now)...)))
+// pushPullMessage returns a members section that contains only m.
+func pushPullMessage(m *member, now time.Duration) []byte {
+	return buildMessage(appendSection(nil, kindMembers, append(wire.AppendUvarint(nil, 1), appendRecord(nil, m, now)...)))
 }
 
-// bury tells a pool that a member is dead, and waits until the pool believes
+// declareDead tells a pool that a member is dead, and waits until the pool believes
 // it.
-func bury(t *testing.T, p *Pool, dead *member) {
+func declareDead(t *testing.T, p *Pool, dead *member) {
 	t.Helper()
-	p.Packet(p.now, hostAddr(3), message(appendClaim(nil, dead, "db-2")))
+	p.Packet(p.now, hostAddr(3), buildMessage(appendClaim(nil, dead, "db-2")))
 	for p.members.byName[dead.Name].State != Dead {
 		if p.Tick(p.Deadline()); p.now > p.cfg.ReapAfter {
 			t.Fatalf("%s is never taken for dead", dead.Name)
@@ -154,11 +154,11 @@ func bury(t *testing.T, p *Pool, dead *member) {
 // A push-pull brings no dead member back, whether the other side remembers the
 // member a little longer or has an older state of it.
 func TestPushPullNeverResurrects(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead, changed: 0}
-	bury(t, p, dead)
+	declareDead(t, p, dead)
 	alive := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}}
-	if _, err := p.StreamRequest(p.now, hostAddr(3), told(alive, p.now)); err != nil {
+	if _, err := p.StreamRequest(p.now, hostAddr(3), pushPullMessage(alive, p.now)); err != nil {
 		t.Fatal(err)
 	}
 	if m, _ := p.Member("db-1"); m.State != Dead {
@@ -171,14 +171,14 @@ func TestPushPullNeverResurrects(t *testing.T) {
 		t.Fatal("not forgotten in time")
 	}
 	dead.changed = later - p.cfg.ReapAfter + time.Second // declared later than here
-	if _, err := p.StreamRequest(later, hostAddr(3), told(dead, later)); err != nil {
+	if _, err := p.StreamRequest(later, hostAddr(3), pushPullMessage(dead, later)); err != nil {
 		t.Fatal(err)
 	}
 	if m, known := p.Member("db-1"); known {
 		t.Errorf("forgotten, and learned again as %v", m.State)
 	}
 	dead.changed = later - time.Hour // this one failed an hour ago: worth knowing
-	if _, err := p.StreamRequest(later, hostAddr(3), told(dead, later)); err != nil {
+	if _, err := p.StreamRequest(later, hostAddr(3), pushPullMessage(dead, later)); err != nil {
 		t.Fatal(err)
 	}
 	if m, _ := p.Member("db-1"); m.State != Dead {
@@ -192,9 +192,9 @@ func TestPushPullNeverResurrects(t *testing.T) {
 
 // If another member believes that one is dead, this member only suspects it.
 func TestDeathInAPushPullStartsASuspicion(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
-	if _, err := p.StreamRequest(1, hostAddr(3), told(dead, 1)); err != nil {
+	if _, err := p.StreamRequest(1, hostAddr(3), pushPullMessage(dead, 1)); err != nil {
 		t.Fatal(err)
 	}
 	if m, _ := p.Member("db-1"); m.State != Suspect {
@@ -205,10 +205,10 @@ func TestDeathInAPushPullStartsASuspicion(t *testing.T) {
 // A suspicion still has one accuser after many members have passed it on by
 // push-pull.
 func TestPushPullDoesNotConfirmASuspicion(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	suspect := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Suspect, suspicion: &suspicion{accusers: []string{"x"}}}
 	for range 5 {
-		if _, err := p.StreamRequest(1, hostAddr(3), told(suspect, 1)); err != nil {
+		if _, err := p.StreamRequest(1, hostAddr(3), pushPullMessage(suspect, 1)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -219,14 +219,14 @@ func TestPushPullDoesNotConfirmASuspicion(t *testing.T) {
 
 // A member that is alone leaves at once. If the group does not hear of the
 // Leave, it ends after LeaveTimeout. Afterwards the Pool does nothing more.
-func TestLeaveEndsInTime(t *testing.T) {
-	g := newGroup(t, 1)
+func TestLeaveCompletesInTime(t *testing.T) {
+	g := newCluster(t, 1)
 	alone := g.start("alone", "x", 1)
 	alone.pool.Leave(0)
 	if e := alone.pool.Effects(); !e.Left {
 		t.Error("who is alone waits to leave")
 	}
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	p.cfg.GossipInterval, p.timers.gossip = 0, Never
 	p.Leave(time.Second)
 	p.Join(time.Second, hostAddr(9))
@@ -236,7 +236,7 @@ func TestLeaveEndsInTime(t *testing.T) {
 			t.Fatalf("does not leave in time: at %v, due %v", p.now, due)
 		}
 	}
-	p.Packet(p.now, hostAddr(2), message(appendPing(nil, 1, "web-1")))
+	p.Packet(p.now, hostAddr(2), buildMessage(appendPing(nil, 1, "web-1")))
 	p.Tick(p.now + time.Hour)
 	if p.HasEffects() || p.Deadline() != Never {
 		t.Error("does something after it has left")
@@ -245,11 +245,11 @@ func TestLeaveEndsInTime(t *testing.T) {
 
 // Two members leave at the same time, and one of them is suspected. They must
 // not answer each other so often that no other member hears of it.
-func TestLeavingMemberAnswersNoAccusation(t *testing.T) {
-	p := fuzzPool(t)
+func TestLeavingMemberIgnoresAccusations(t *testing.T) {
+	p := newTestPool(t)
 	p.Leave(1)
 	p.Effects()
-	p.Packet(1, hostAddr(2), message(appendClaim(nil, &member{description: p.self.description, State: Suspect}, "db-1")))
+	p.Packet(1, hostAddr(2), buildMessage(appendClaim(nil, &member{description: p.self.description, State: Suspect}, "db-1")))
 	if e := p.Effects(); len(e.Packets) > 0 {
 		t.Errorf("sends %v", e.Packets)
 	}
@@ -257,9 +257,9 @@ func TestLeavingMemberAnswersNoAccusation(t *testing.T) {
 
 // A datagram may contain thousands of pings, and the address of its sender may
 // be forged.
-func TestADatagramOfPingsGetsOneAck(t *testing.T) {
-	p := fuzzPool(t)
-	p.Packet(1, hostAddr(2), message(bytes.Repeat(appendPing(nil, 7, p.self.Name), 1000)))
+func TestDatagramWithManyPingsGetsOneAck(t *testing.T) {
+	p := newTestPool(t)
+	p.Packet(1, hostAddr(2), buildMessage(bytes.Repeat(appendPing(nil, 7, p.self.Name), 1000)))
 	if e := p.Effects(); len(e.Packets) != 1 {
 		t.Errorf("sends %d datagrams", len(e.Packets))
 	}
@@ -267,7 +267,7 @@ func TestADatagramOfPingsGetsOneAck(t *testing.T) {
 
 // A call with an earlier time does not turn the time back.
 func TestTimeDoesNotGoBackwards(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	p.Tick(time.Minute)
 	due := p.Deadline()
 	p.Tick(time.Second)
@@ -280,13 +280,13 @@ func TestTimeDoesNotGoBackwards(t *testing.T) {
 // It gets no ack, by datagram or by stream. Otherwise that member would seem
 // alive.
 func TestPingForAnotherNameIsNotAcked(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	p.queue.clear()
-	p.Packet(1, hostAddr(2), message(appendPing(nil, 1, "web-2")))
+	p.Packet(1, hostAddr(2), buildMessage(appendPing(nil, 1, "web-2")))
 	if e := p.Effects(); len(e.Packets) > 0 {
 		t.Error("a datagram ping for web-2 got an answer from web-1")
 	}
-	if _, err := p.StreamRequest(1, hostAddr(2), message(appendPing(nil, 1, "web-2"))); err == nil {
+	if _, err := p.StreamRequest(1, hostAddr(2), buildMessage(appendPing(nil, 1, "web-2"))); err == nil {
 		t.Error("a stream ping for web-2 got an answer from web-1")
 	}
 	if p.Stats().Dropped.Misdirected != 2 {
@@ -297,15 +297,15 @@ func TestPingForAnotherNameIsNotAcked(t *testing.T) {
 // ReapAfter counts from the time at which a member died here, even if later
 // incarnations of it are declared dead too.
 func TestReapAfterCountsFromTheFirstDeath(t *testing.T) {
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
-	bury(t, p, dead)
-	ended := p.now
+	declareDead(t, p, dead)
+	diedAt := p.now
 	for i := range Incarnation(3) {
 		dead.Incarnation = i
-		p.Packet(ended+time.Duration(i)*time.Hour, hostAddr(3), message(appendClaim(nil, dead, "db-2")))
+		p.Packet(diedAt+time.Duration(i)*time.Hour, hostAddr(3), buildMessage(appendClaim(nil, dead, "db-2")))
 	}
-	p.Tick(ended + p.cfg.ReapAfter)
+	p.Tick(diedAt + p.cfg.ReapAfter)
 	if _, known := p.Member("db-1"); known {
 		t.Error("remembered for longer than ReapAfter")
 	}
@@ -313,20 +313,20 @@ func TestReapAfterCountsFromTheFirstDeath(t *testing.T) {
 
 // A member that is alone keeps no news, because a member that joins gets all
 // state. News of a member that was forgotten is dropped as well.
-func TestUnneededNewsIsDropped(t *testing.T) {
-	g := newGroup(t, 1)
+func TestUnneededUpdatesAreDropped(t *testing.T) {
+	g := newCluster(t, 1)
 	alone := g.start("alone", "x", 1)
 	if err := alone.pool.SetTags(0, map[string]string{"a": "b"}); err != nil {
 		t.Fatal(err)
 	}
-	g.serve(alone)
+	g.applyEffects(alone)
 	g.run(time.Second)
 	if p := alone.pool; p.queue.len() > 0 || p.timers.gossip != Never {
 		t.Errorf("%d updates wait, gossip due at %v", p.queue.len(), p.timers.gossip)
 	}
-	p := fuzzPool(t)
+	p := newTestPool(t)
 	dead := &member{description: &description{Name: "db-1", ID: "aa", Protocols: supported, Addr: hostAddr(2)}, State: Dead}
-	bury(t, p, dead)
+	declareDead(t, p, dead)
 	p.now += p.cfg.ReapAfter
 	p.tickReap()
 	if p.queue.has("db-1") {
@@ -336,36 +336,36 @@ func TestUnneededNewsIsDropped(t *testing.T) {
 
 // A damaged message with a correct checksum does no harm: the Pool does not
 // panic, keeps its invariants and goes on working.
-func TestDamagedMessagesHarmNothing(t *testing.T) {
+func TestCorruptMessagesAreHarmless(t *testing.T) {
 	rng := rand.New(rand.NewPCG(9, 9))
-	var whole [][]byte
+	var valid [][]byte
 	for state := Alive; state <= Left; state++ {
-		m := example(state)
-		whole = append(whole, message(appendClaim(nil, m, "db-1"), appendPing(nil, 1, "web-1")), told(m, 0))
+		m := exampleMember(state)
+		valid = append(valid, buildMessage(appendClaim(nil, m, "db-1"), appendPing(nil, 1, "web-1")), pushPullMessage(m, 0))
 	}
-	whole = append(whole,
-		message(appendPingReq(nil, 1, example(Alive), true), appendAck(nil, kindNack, 1, nil)),
-		message(appendSection(nil, kindJoin, appendNode(nil, "x", "y", hostAddr(4)))),
-		message(appendSection(nil, kindRefusal, appendNode(nil, "x", "y", hostAddr(4)))))
-	p := fuzzPool(t)
-	for i := range damageRounds {
-		b := append([]byte{}, whole[rng.IntN(len(whole))]...)
+	valid = append(valid,
+		buildMessage(appendPingReq(nil, 1, exampleMember(Alive), true), appendAck(nil, kindNack, 1, nil)),
+		buildMessage(appendSection(nil, kindJoin, appendNode(nil, "x", "y", hostAddr(4)))),
+		buildMessage(appendSection(nil, kindRejection, appendNode(nil, "x", "y", hostAddr(4)))))
+	p := newTestPool(t)
+	for i := range corruptionRounds {
+		b := append([]byte{}, valid[rng.IntN(len(valid))]...)
 		for range 1 + rng.IntN(4) {
-			at := headerFixed + rng.IntN(len(b)-headerFixed)
+			pos := fixedHeaderSize + rng.IntN(len(b)-fixedHeaderSize)
 			switch rng.IntN(3) {
 			case 0:
-				b[at] = byte(rng.Uint32())
+				b[pos] = byte(rng.Uint32())
 			case 1:
-				b[at] ^= 1 << rng.IntN(8)
+				b[pos] ^= 1 << rng.IntN(8)
 			case 2:
-				b = append(b[:at:at], b[min(at+rng.IntN(3), len(b)):]...)
+				b = append(b[:pos:pos], b[min(pos+rng.IntN(3), len(b)):]...)
 			}
-			if len(b) <= headerFixed {
+			if len(b) <= fixedHeaderSize {
 				break
 			}
 		}
 		now := time.Duration(i) * 7 * time.Millisecond
-		b = sealed(b)
+		b = withValidChecksum(b)
 		switch rng.IntN(3) {
 		case 0:
 			p.Packet(now, hostAddr(9), b)
@@ -385,24 +385,24 @@ func TestDamagedMessagesHarmNothing(t *testing.T) {
 	}
 }
 
-// damageRounds is how many damaged messages are tried.
-const damageRounds = 20_000
+// corruptionRounds is how many damaged messages are tried.
+const corruptionRounds = 20_000
 
 // A machine whose disk was replaced starts again at incarnation 0 with a new
 // ID. The former node died at a higher incarnation, but that does not matter:
 // incarnations of two nodes cannot be compared.
 func TestNewNodeAtTheAddressOfADeadOneIsAccepted(t *testing.T) {
-	p := fuzzPool(t)
-	at := func(id string, incarnation Incarnation, state State) *member {
+	p := newTestPool(t)
+	newMember := func(id string, incarnation Incarnation, state State) *member {
 		return &member{description: &description{Name: "db-1", ID: id, Protocols: supported, Addr: hostAddr(2)}, State: state, Incarnation: incarnation}
 	}
-	p.Packet(0, hostAddr(3), message(appendClaim(nil, at("aa", 3, Alive), "")))
-	bury(t, p, at("aa", 3, Dead))
-	p.Packet(p.now, hostAddr(3), message(appendClaim(nil, at("aa", 3, Alive), "")))
+	p.Packet(0, hostAddr(3), buildMessage(appendClaim(nil, newMember("aa", 3, Alive), "")))
+	declareDead(t, p, newMember("aa", 3, Dead))
+	p.Packet(p.now, hostAddr(3), buildMessage(appendClaim(nil, newMember("aa", 3, Alive), "")))
 	if m, _ := p.Member("db-1"); m.State != Dead {
 		t.Fatalf("db-1 is %v, want it dead", m.State)
 	}
-	p.Packet(p.now, hostAddr(2), message(appendClaim(nil, at("cc", 0, Alive), "")))
+	p.Packet(p.now, hostAddr(2), buildMessage(appendClaim(nil, newMember("cc", 0, Alive), "")))
 	if m, _ := p.Member("db-1"); m.State != Alive || m.ID != "cc" {
 		t.Errorf("db-1 is %v under the ID %s, want the new node alive", m.State, m.ID)
 	}
@@ -411,21 +411,21 @@ func TestNewNodeAtTheAddressOfADeadOneIsAccepted(t *testing.T) {
 // When thousands of members start at once, the host must not send each of them
 // all members twice. So the first answer contains only the members with the
 // joiner's name or ID.
-func TestLargeGroupSendsAllMembersToAJoinerOnce(t *testing.T) {
-	g := newGroup(t, 1)
-	g.settled(largeGroup + 2)
-	host, again := g.nodes[0].pool, g.nodes[largeGroup].pool.self
-	whole := len(host.state())
-	if n := len(host.admission(claim{Name: []byte("new"), ID: []byte("new"), Addr: hostAddr(200)})); n > whole/50 {
-		t.Errorf("the first answer has %d bytes, all members have %d", n, whole)
+func TestLargePoolSendsMemberListToJoinerOnce(t *testing.T) {
+	g := newCluster(t, 1)
+	g.startConverged(largePoolSize + 2)
+	host, rejoiner := g.nodes[0].pool, g.nodes[largePoolSize].pool.self
+	fullSize := len(host.encodeState())
+	if n := len(host.handleJoinRequest(claim{Name: []byte("new"), ID: []byte("new"), Addr: hostAddr(200)})); n > fullSize/50 {
+		t.Errorf("the first answer has %d bytes, all members have %d", n, fullSize)
 	}
-	sections, err := host.openStream(host.frame(host.admission(claim{Name: []byte(again.Name), ID: []byte(again.ID), Addr: again.Addr})))
-	if err != nil || len(sections[0].records) != 2 || string(sections[0].records[1].Name) != again.Name {
+	sections, err := host.decodeStream(host.frame(host.handleJoinRequest(claim{Name: []byte(rejoiner.Name), ID: []byte(rejoiner.ID), Addr: rejoiner.Addr})))
+	if err != nil || len(sections[0].records) != 2 || string(sections[0].records[1].Name) != rejoiner.Name {
 		t.Errorf("a member that joins again is not told of itself: %v", err)
 	}
 	late := g.start("late", "late", 200)
 	g.join(late, 1)
-	if !g.runUntil(time.Minute, g.agree) || late.pool.Alive() != largeGroup+3 {
+	if !g.runUntil(time.Minute, g.converged) || late.pool.Alive() != largePoolSize+3 {
 		t.Errorf("the newcomer knows %d members", late.pool.Alive())
 	}
 }

@@ -19,16 +19,16 @@ import (
 // An ack ends the probe, whichever way it came. A member that seems to be slow
 // itself multiplies both times (lifeguard IV-A): see awareness.
 type probe struct {
-	target *member
-	seq    sequence
-	sent   time.Duration // when the direct ping went out
-	half   time.Duration // when to ask other members to ping; Never once they were asked
-	end    time.Duration
-	asked  int // how many members were asked to ping
-	nacks  int // how many of them answered that they got no ack either
+	target     *member
+	seq        sequence
+	sent       time.Duration // when the direct ping went out
+	indirectAt time.Duration // when to ask other members to ping; Never once they were asked
+	end        time.Duration
+	pingReqs   int // how many members were asked to ping
+	nacks      int // how many of them answered that they got no ack either
 }
 
-func (b *probe) deadline() time.Duration { return min(b.half, b.end) }
+func (b *probe) deadline() time.Duration { return min(b.indirectAt, b.end) }
 
 // nextSeq returns a sequence number for a new ping.
 func (p *Pool) nextSeq() sequence {
@@ -46,8 +46,8 @@ func (p *Pool) adjustHealth(delta int) {
 // tickProbe does the next step of the current probe, or begins the next
 // period, when it is time.
 func (p *Pool) tickProbe() {
-	if b := p.probe; b != nil && p.now >= b.half {
-		b.half = Never
+	if b := p.probe; b != nil && p.now >= b.indirectAt {
+		b.indirectAt = Never
 		p.probeIndirectly(b)
 	}
 	if b := p.probe; b != nil && p.now >= b.end {
@@ -61,9 +61,9 @@ func (p *Pool) tickProbe() {
 
 // startProbe begins a protocol period and pings the next member.
 func (p *Pool) startProbe() {
-	period := p.health.stretch(p.cfg.ProbeInterval)
+	period := p.health.scale(p.cfg.ProbeInterval)
 	p.timers.probe = p.now + period
-	if p.departure.begun {
+	if p.departure.started {
 		return
 	}
 	m := p.members.advance(p.cfg.Rand)
@@ -73,8 +73,8 @@ func (p *Pool) startProbe() {
 	p.stats.Probes.Sent++
 	p.probe = &probe{
 		target: m, seq: p.nextSeq(), sent: p.now,
-		half: p.now + p.health.stretch(p.cfg.ProbeTimeout),
-		end:  p.now + period,
+		indirectAt: p.now + p.health.scale(p.cfg.ProbeTimeout),
+		end:        p.now + period,
 	}
 	p.sendPing(m, p.probe.seq)
 }
@@ -84,7 +84,7 @@ func (p *Pool) startProbe() {
 func (p *Pool) sendPing(m *member, seq sequence) {
 	control := appendPing(nil, seq, m.Name)
 	if m.State == Suspect && !p.cfg.Disable.Buddy {
-		tellsSuspect.Hit()
+		traceBuddyPing.Hit()
 		p.sendExcept(m.Addr, appendClaim(control, m, p.self.Name), m.Name)
 		return
 	}
@@ -94,36 +94,36 @@ func (p *Pool) sendPing(m *member, seq sequence) {
 // probeIndirectly asks k other members to ping the target. It also pings the
 // target over a stream, which works where only datagrams are lost.
 func (p *Pool) probeIndirectly(b *probe) {
-	others := p.members.pick(p.cfg.Rand, p.cfg.IndirectChecks, func(m *member) bool {
+	helpers := p.members.pick(p.cfg.Rand, p.cfg.IndirectChecks, func(m *member) bool {
 		return m.State == Alive && m != b.target
 	})
-	for _, m := range others {
+	for _, m := range helpers {
 		p.stats.Probes.Indirect++
 		p.send(m.Addr, appendPingReq(nil, b.seq, b.target, !p.cfg.Disable.Health))
 	}
-	b.asked = len(others)
+	b.pingReqs = len(helpers)
 	if !p.cfg.Disable.StreamProbe {
 		p.stats.Probes.Streams++
-		p.exchange(exchange{purpose: forProbe, seq: b.seq, due: b.end}, b.target.Addr, appendPing(nil, b.seq, b.target.Name))
+		p.startExchange(exchange{purpose: forProbe, seq: b.seq, due: b.end}, b.target.Addr, appendPing(nil, b.seq, b.target.Name))
 	}
 }
 
 // probeFailed handles a period that ended without an ack.
 func (p *Pool) probeFailed(b *probe) {
 	p.stats.Probes.Failed++
-	p.isolated = p.isolated || p.heard < b.sent
+	p.isolated = p.isolated || p.lastContact < b.sent
 	delta := 1
-	if b.nacks < b.asked {
+	if b.nacks < b.pingReqs {
 		delta++ // some helpers did not answer either: this member may be the slow one
-		blamesItself.Hit()
+		traceMissingNacks.Hit()
 	}
 	p.adjustHealth(delta)
 	switch m := b.target; m.State {
 	case Alive:
-		p.suspect(m, m.Incarnation, p.self.Name)
+		p.markSuspect(m, m.Incarnation, p.self.Name)
 	case Suspect:
-		p.confirm(m, p.self.Name)
-		probeConfirms.Hit()
+		p.confirmSuspicion(m, p.self.Name)
+		traceProbeConfirms.Hit()
 	}
 }
 
@@ -131,8 +131,8 @@ func (p *Pool) probeFailed(b *probe) {
 // reach it. If it answers, Effects.Acks has the ID. Its state stays as it is. If the
 // member is unknown, the error wraps ErrNoMember.
 func (p *Pool) Ping(now time.Duration, name string) (PingID, error) {
-	p.at(now)
-	m := p.named(name)
+	p.setNow(now)
+	m := p.findByName(name)
 	if m == nil {
 		return 0, fmt.Errorf("swim: ping %q: %w", name, ErrNoMember)
 	}
@@ -141,40 +141,40 @@ func (p *Pool) Ping(now time.Duration, name string) (PingID, error) {
 	return PingID(seq), nil
 }
 
-// answerPing acks a ping that is meant for this member. A ping for another
+// handlePing acks a ping that is meant for this member. A ping for another
 // name was meant for a member that had this address before.
-func (p *Pool) answerPing(from netip.AddrPort, b *probeBody) {
+func (p *Pool) handlePing(from netip.AddrPort, b *probeBody) {
 	if string(b.target) != p.self.Name {
 		p.stats.Dropped.Misdirected++
 		return
 	}
-	if p.joinOf(b.seq) != nil {
+	if p.joinAwaitingAck(b.seq) != nil {
 		return // this member's own ping: its former address still leads here, see checkDuplicate
 	}
-	p.send(from, p.tellAccused(appendAck(nil, kindAck, b.seq, p.encodedCoordinate()), from))
+	p.send(from, p.appendAccusation(appendAck(nil, kindAck, b.seq, p.encodedCoordinate()), from))
 }
 
-// tellAccused adds news to an ack. If this member believes that the pinger is
+// appendAccusation adds news to an ack. If this member believes that the pinger is
 // dead or gone, the ack says so, and the pinger can refute at once. Nobody
 // gossips to members that are gone, so the pinger would otherwise learn of it
 // much later.
-func (p *Pool) tellAccused(control []byte, from netip.AddrPort) []byte {
+func (p *Pool) appendAccusation(control []byte, from netip.AddrPort) []byte {
 	if p.members.live > len(p.members.ring) {
 		return control // the usual case: this member and all in the ring are live
 	}
 	for _, m := range p.members.ring {
 		if m.Addr == from && !m.State.Live() {
-			tellsAccused.Hit()
+			traceAccusationInAck.Hit()
 			return appendClaim(control, m, p.self.Name)
 		}
 	}
 	return control
 }
 
-// ack finds the ping that an ack belongs to, by its sequence number. It is the
+// handleAck finds the ping that an ack belongs to, by its sequence number. It is the
 // ping of the current probe, a ping on behalf of another member, or the ping
 // of a join that looks for a duplicate of this node.
-func (p *Pool) ack(seq sequence) {
+func (p *Pool) handleAck(seq sequence) {
 	if p.probe != nil && p.probe.seq == seq {
 		p.probe = nil
 		p.adjustHealth(-1)
@@ -183,19 +183,19 @@ func (p *Pool) ack(seq sequence) {
 	if p.relayAck(seq) {
 		return
 	}
-	if !p.duplicateAck(seq) {
-		getsLateAck.Hit()
+	if !p.handleDuplicateAck(seq) {
+		traceUnmatchedAck.Hit()
 		p.stats.Dropped.Unmatched++
 		p.out.Acks = append(p.out.Acks, PingID(seq))
 	}
 }
 
-// nack notes that a member that was asked to ping the target has answered,
+// handleNack notes that a member that was asked to ping the target has answered,
 // though the target has not. So the network of this member works.
-func (p *Pool) nack(seq sequence) {
+func (p *Pool) handleNack(seq sequence) {
 	p.stats.Probes.Nacks++
 	if p.probe != nil && p.probe.seq == seq {
-		countsNack.Hit()
+		traceNackReceived.Hit()
 		p.probe.nacks++
 	}
 }
@@ -208,21 +208,21 @@ const maxRelays = 256
 // does not answer soon, that member gets a nack (lifeguard IV-A). An ack may
 // still follow the nack.
 type relay struct {
-	seq    sequence // the number of the ping that this member sends
-	origin sequence // the number of the asker's probe
-	asker  netip.AddrPort
-	nack   bool          // the asker wants a nack and has not got one yet
-	due    time.Duration // when to send the nack, and after that when to forget the relay
+	seq         sequence // the number of the ping that this member sends
+	originSeq   sequence // the number of the asker's probe
+	requester   netip.AddrPort
+	nackPending bool          // the asker wants a nack and has not got one yet
+	due         time.Duration // when to send the nack, and after that when to forget the relay
 }
 
-// relay pings the target of a ping-req.
-func (p *Pool) relay(asker netip.AddrPort, b *probeBody) {
+// handlePingReq pings the target of a ping-req.
+func (p *Pool) handlePingReq(requester netip.AddrPort, b *probeBody) {
 	if len(p.relays) >= maxRelays {
 		p.stats.Dropped.Full++
 		return
 	}
-	r := relay{seq: p.nextSeq(), origin: b.seq, asker: asker, nack: b.nack, due: p.now + p.cfg.ProbeInterval}
-	if r.nack {
+	r := relay{seq: p.nextSeq(), originSeq: b.seq, requester: requester, nackPending: b.nack, due: p.now + p.cfg.ProbeInterval}
+	if r.nackPending {
 		// Early enough to reach the asker before its period ends.
 		r.due = p.now + p.cfg.ProbeTimeout*4/5
 	}
@@ -240,8 +240,8 @@ func (p *Pool) relayAck(seq sequence) bool {
 	}
 	r := p.relays[i]
 	p.relays = slices.Delete(p.relays, i, i+1)
-	relaysAck.Hit()
-	p.send(r.asker, appendAck(nil, kindAck, r.origin, nil))
+	traceAckRelayed.Hit()
+	p.send(r.requester, appendAck(nil, kindAck, r.originSeq, nil))
 	return true
 }
 
@@ -250,12 +250,12 @@ func (p *Pool) tickRelays() {
 	kept := p.relays[:0]
 	for _, r := range p.relays {
 		if p.now >= r.due {
-			if !r.nack {
+			if !r.nackPending {
 				continue
 			}
-			sendsNack.Hit()
-			p.send(r.asker, appendAck(nil, kindNack, r.origin, nil))
-			r.nack = false
+			traceNackSent.Hit()
+			p.send(r.requester, appendAck(nil, kindNack, r.originSeq, nil))
+			r.nackPending = false
 			r.due = p.now + p.cfg.ProbeInterval
 		}
 		kept = append(kept, r)
@@ -282,7 +282,7 @@ type awareness struct {
 // add changes the score by delta, within its bounds.
 func (a *awareness) add(delta int) { a.score = min(max(a.score+delta, 0), a.max) }
 
-// stretch returns d, multiplied by the score plus one.
-func (a *awareness) stretch(d time.Duration) time.Duration {
+// scale returns d, multiplied by the score plus one.
+func (a *awareness) scale(d time.Duration) time.Duration {
 	return d * time.Duration(a.score+1)
 }

@@ -8,18 +8,18 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// pushPullGroup is the largest group in which the configured interval holds.
+// pushPullScaleThreshold is the largest group in which the configured interval holds.
 // Each doubling of the group adds one interval. All state grows with the
 // group, so exchanging it as often as before would take too much of the
 // network.
-const pushPullGroup = 32
+const pushPullScaleThreshold = 32
 
-// pushPullEvery returns the interval between push-pulls in a group of n.
-func pushPullEvery(interval time.Duration, n int) time.Duration {
-	if n <= pushPullGroup {
+// scalePushPullInterval returns the interval between push-pulls in a group of n.
+func scalePushPullInterval(interval time.Duration, n int) time.Duration {
+	if n <= pushPullScaleThreshold {
 		return interval
 	}
-	doublings := math.Ceil(math.Log2(float64(n) / pushPullGroup))
+	doublings := math.Ceil(math.Log2(float64(n) / pushPullScaleThreshold))
 	return interval * time.Duration(doublings+1)
 }
 
@@ -28,34 +28,34 @@ func pushPullEvery(interval time.Duration, n int) time.Duration {
 func (p *Pool) tickPushPull() {
 	p.members.expire(p.now)
 	if p.now >= p.timers.pushPull {
-		p.timers.pushPull = p.now + pushPullEvery(p.cfg.PushPullInterval, p.members.live)
+		p.timers.pushPull = p.now + scalePushPullInterval(p.cfg.PushPullInterval, p.members.live)
 		p.pushPull(func(m *member) bool { return m.State == Alive })
 	}
 	if p.now >= p.timers.reconnect {
 		p.timers.reconnect = p.now + p.cfg.ReconnectInterval
-		if p.reconnects() {
-			reconnects.Hit()
+		if p.shouldReconnect() {
+			traceReconnect.Hit()
 			p.pushPull(func(m *member) bool { return m.State == Dead })
 		}
 	}
 }
 
 // pushPull exchanges all state with one random member for which fit holds.
-func (p *Pool) pushPull(fit func(*member) bool) {
-	if p.departure.begun {
+func (p *Pool) pushPull(eligible func(*member) bool) {
+	if p.departure.started {
 		return
 	}
-	for _, m := range p.members.pick(p.cfg.Rand, 1, fit) {
-		p.exchange(exchange{purpose: forPushPull, due: p.now + p.cfg.TCPTimeout}, m.Addr, p.state())
+	for _, m := range p.members.pick(p.cfg.Rand, 1, eligible) {
+		p.startExchange(exchange{purpose: forPushPull, due: p.now + p.cfg.TCPTimeout}, m.Addr, p.encodeState())
 	}
 }
 
-// reconnects decides at random whether this member tries to reach a failed one
+// shouldReconnect decides at random whether this member tries to reach a failed one
 // in this interval. After a partition the two sides must find each other
 // again, though gossip to dead members has stopped. The whole group makes
 // about as many attempts as there are failed members, however large the group
 // is.
-func (p *Pool) reconnects() bool {
+func (p *Pool) shouldReconnect() bool {
 	failed := 0
 	for _, m := range p.members.ring {
 		if m.State == Dead {
@@ -68,13 +68,15 @@ func (p *Pool) reconnects() bool {
 	return p.cfg.Rand.IntN(max(p.members.live, 1)) < failed
 }
 
-// state returns all that this member knows: the members, itself first, and the
+// encodeState returns all that this member knows: the members, itself first, and the
 // clock and the newest of the user events.
-func (p *Pool) state() []byte { return p.stateOf(len(p.members.ring), p.members.records(p.now)) }
+func (p *Pool) encodeState() []byte {
+	return p.encodeStateWith(len(p.members.ring), p.members.records(p.now))
+}
 
-// stateOf is state with only n of the other members, whose encoded records are
+// encodeStateWith is state with only n of the other members, whose encoded records are
 // others.
-func (p *Pool) stateOf(n int, others []byte) []byte {
+func (p *Pool) encodeStateWith(n int, others []byte) []byte {
 	head := appendRecord(wire.AppendUvarint(nil, uint64(n+1)), p.self, p.now)
 	size := len(head) + len(others)
 	b := make([]byte, 0, 1+binary.MaxVarintLen64+size)
@@ -102,7 +104,7 @@ func encodeRecords(ms []*member, now time.Duration) []byte {
 // merge applies the sections of a push-pull.
 func (p *Pool) merge(sections []section) {
 	if !p.events.synced && len(p.joins) > 0 {
-		p.events.skip(sections) // events from before this member joined are not for it
+		p.events.raiseFloor(sections) // events from before this member joined are not for it
 	}
 	for i := range sections {
 		switch s := &sections[i]; s.kind {
@@ -113,9 +115,9 @@ func (p *Pool) merge(sections []section) {
 				p.mergeRecord(r, s.records[0].Name)
 			}
 		case kindClock:
-			p.hearClock(s.clock)
+			p.witnessClock(s.clock)
 		case kindEvent:
-			p.hearEvent(*s.event)
+			p.receiveEvent(*s.event)
 		}
 	}
 }
@@ -131,7 +133,7 @@ func (p *Pool) merge(sections []section) {
 func (p *Pool) mergeRecord(r record, sender []byte) {
 	m := p.members.byName[string(r.Name)]
 	if !r.state.Live() && m == nil {
-		p.learnEnded(r)
+		p.addDeadOrLeft(r)
 		return
 	}
 	c := r.claim
@@ -142,40 +144,40 @@ func (p *Pool) mergeRecord(r record, sender []byte) {
 		c.accuser = sender
 	}
 	if c.state == Dead && m != p.self && m.State.Live() {
-		doubtsDeath.Hit()
+		traceDeadRecordDowngraded.Hit()
 		c.state = Suspect
 	}
 	if c.state.Live() {
-		was := c
-		was.state = Alive
-		p.hear(was)
+		alive := c
+		alive.state = Alive
+		p.applyUpdate(alive)
 	}
 	if c.state != Alive {
-		p.hear(c)
+		p.applyUpdate(c)
 	}
 }
 
-// learnEnded adds a member that failed or left before this one heard of it.
+// addDeadOrLeft adds a member that failed or left before this one heard of it.
 // The record says how long ago that was, so all forget the member at the same
 // time. In the second half of that time the record is ignored. Otherwise a
 // member that has just forgotten another could learn of it again from one that
 // will forget it a little later.
-func (p *Pool) learnEnded(r record) {
+func (p *Pool) addDeadOrLeft(r record) {
 	if r.age >= p.cfg.ReapAfter/2 {
 		return
 	}
-	m := p.admit(r.claim)
+	m := p.addMember(r.claim)
 	if m == nil {
 		return
 	}
-	learnsEnded.Hit()
+	traceAddDeadOrLeft.Hit()
 	m.changed = p.now - r.age
-	p.reapLater(m)
+	p.scheduleReap(m)
 	kind := Failed
 	if m.State.Gone() {
 		kind = Departed
 	}
 	if m.State != Pruned { // pruned members are not listed, so there is nothing to report
-		p.event(kind, m)
+		p.emitEvent(kind, m)
 	}
 }

@@ -36,72 +36,72 @@ import (
 //	tell NAME, raw NAME                  a datagram of the claims, or bytes, below
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		s := &scripted{g: newGroup(t, 1), show: "events"}
+		s := &scriptRunner{g: newCluster(t, 1), show: "events"}
 		s.g.conf = s.configure
 		s.g.onSent = s.onSent
 		s.g.onStep = s.onStep
-		s.g.onEv = s.onEvent
-		s.g.onUser = s.onUser
+		s.g.onEvent = s.onEvent
+		s.g.onUserEvent = s.onUserEvent
 		return s.run
 	})
 }
 
-// scripted runs the commands of one script.
-type scripted struct {
-	g      *group
-	show   string
-	but    string // no events about this member
-	lines  []string
-	config script.Command
-	cuts   map[[2]int]bool
-	ends   []verdict
+// scriptRunner runs the commands of one script.
+type scriptRunner struct {
+	g            *cluster
+	show         string
+	hidden       string // no events about this member
+	lines        []string
+	config       script.Command
+	downLinks    map[[2]int]bool
+	declarations []deathDeclaration
 }
 
-func (s *scripted) run(c script.Command) string {
+func (s *scriptRunner) run(c script.Command) string {
 	verbs := map[string]func(script.Command) string{
-		"group": s.group, "config": s.doConfig, "start": s.start, "restart": s.start, "join": s.join,
+		"group": s.startCluster, "config": s.doConfig, "start": s.start, "restart": s.start, "join": s.join,
 		"crash": s.crash, "leave": s.leave, "force-leave": s.forceLeave, "tags": s.tags,
 		"cut": s.cut, "cut-datagrams": s.cut, "partition": s.partition, "heal": s.heal,
 		"slow": s.slow, "stall": s.stall, "loss": s.loss, "show": s.doShow, "run": s.doRun, "until": s.until,
-		"members": s.members, "views": s.views, "stats": s.stats, "rtt": s.rtt, "tell": s.tell, "raw": s.raw,
+		"members": s.members, "views": s.views, "stats": s.stats, "rtt": s.rtt, "tell": s.sendClaims, "raw": s.sendRaw,
 		"fire": s.fire, "declared": s.declared,
 	}
-	do := verbs[c.Verb]
-	if do == nil {
+	handler := verbs[c.Verb]
+	if handler == nil {
 		return "unknown verb " + c.Verb
 	}
-	return do(c)
+	return handler(c)
 }
 
-func (s *scripted) group(c script.Command) string {
+func (s *scriptRunner) startCluster(c script.Command) string {
 	n, err := strconv.Atoi(c.Arg(0))
 	if err != nil {
 		return err.Error()
 	}
-	*s.g = group{t: s.g.t, hosts: map[int]*node{}, rng: s.g.rng, conf: s.g.conf, onSent: s.g.onSent, onStep: s.g.onStep, onEv: s.g.onEv, onUser: s.g.onUser}
+	*s.g = cluster{t: s.g.t, hosts: map[int]*node{}, rng: s.g.rng, conf: s.g.conf, onSent: s.g.onSent, onStep: s.g.onStep, onEvent: s.g.onEvent, onUserEvent: s.g.onUserEvent}
 	if c.Has("seed") {
-		s.g.rng = newGroup(s.g.t, uint64(c.Int("seed", 1))).rng
+		s.g.rng = newCluster(s.g.t, uint64(c.Int("seed", 1))).rng
 	}
 	s.g.latency = c.Duration("latency", time.Millisecond)
 	s.g.jitter = c.Duration("jitter", 0)
 	s.g.startAll(n)
-	if !s.g.runUntil(time.Minute, s.g.agree) {
+	if !s.g.runUntil(time.Minute, s.g.converged) {
 		return "the group does not settle"
 	}
 	s.g.run(10 * time.Second)
 	// Scripts count from here.
-	s.lines, s.ends = nil, nil
-	s.g.zero = s.g.now
+	s.lines, s.declarations = nil, nil
+	s.g.epoch = s.g.now
 	return ""
 }
 
-func (s *scripted) doConfig(c script.Command) string {
+func (s *scriptRunner) doConfig(c script.Command) string {
 	s.config = c
 	return ""
 }
 
 // configure applies the last config command.
-func (s *scripted) configure(cfg *Config) {
+func (s *scriptRunner) configure(cfg *Config) {
 	c := s.config
 	cfg.ProbeInterval = c.Duration("probe-interval", cfg.ProbeInterval)
 	cfg.ProbeTimeout = c.Duration("probe-timeout", cfg.ProbeTimeout)
@@ -113,7 +113,7 @@ func (s *scripted) configure(cfg *Config) {
 	cfg.IndirectChecks = c.Int("k", cfg.IndirectChecks)
 	cfg.Label = c.Named["label"]
 	if tag := c.Named["alike"]; tag != "" {
-		cfg.Refuse = func(newcomers, members []Member) error { return unlike(tag, newcomers, members) }
+		cfg.Refuse = func(newcomers, members []Member) error { return checkSameTag(tag, newcomers, members) }
 	}
 	for _, d := range strings.Split(c.Named["disable"], ",") {
 		switch d {
@@ -132,7 +132,7 @@ func (s *scripted) configure(cfg *Config) {
 }
 
 // start serves start and restart.
-func (s *scripted) start(c script.Command) string {
+func (s *scriptRunner) start(c script.Command) string {
 	name := c.Arg(0)
 	host, id := len(s.g.nodes)+1, "id-"+name
 	if c.Verb == "restart" {
@@ -158,10 +158,10 @@ func (s *scripted) start(c script.Command) string {
 	return ""
 }
 
-// unlike is a Config.Refuse: it lets no two live members have different values of
+// checkSameTag is a Config.Refuse: it lets no two live members have different values of
 // a tag.
-func unlike(tag string, newcomers, members []Member) error {
-	for _, n := range newcomers {
+func checkSameTag(tag string, candidates, members []Member) error {
+	for _, n := range candidates {
 		for _, m := range members {
 			if a, b := n.Tags[tag], m.Tags[tag]; m.State.Live() && a != "" && b != "" && a != b {
 				return fmt.Errorf("%s is %s, and %s is %s", n.Name, a, m.Name, b)
@@ -192,7 +192,7 @@ func formatTags(tags map[string]string) string {
 }
 
 // join starts a join and prints how it ended.
-func (s *scripted) join(c script.Command) string {
+func (s *scriptRunner) join(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	host, err := strconv.Atoi(c.Arg(1))
 	if err != nil {
@@ -203,64 +203,64 @@ func (s *scripted) join(c script.Command) string {
 	if !s.g.runUntil(time.Minute, func() bool { return len(n.joins) > 0 }) {
 		return "the join does not end"
 	}
-	end := "joined"
+	result := "joined"
 	if err := n.joins[0].Err; err != nil {
-		end = err.Error()
+		result = err.Error()
 	}
-	return strings.TrimPrefix(s.flush()+"\n"+end, "\n")
+	return strings.TrimPrefix(s.flush()+"\n"+result, "\n")
 }
 
-func (s *scripted) line(format string, args ...any) {
-	s.lines = append(s.lines, fmt.Sprintf("%7.3f  ", (s.g.now-s.g.zero).Seconds())+fmt.Sprintf(format, args...))
+func (s *scriptRunner) printf(format string, args ...any) {
+	s.lines = append(s.lines, fmt.Sprintf("%7.3f  ", (s.g.now-s.g.epoch).Seconds())+fmt.Sprintf(format, args...))
 }
 
-func (s *scripted) flush() string {
+func (s *scriptRunner) flush() string {
 	out := strings.Join(s.lines, "\n")
 	s.lines = nil
 	return out
 }
 
-func (s *scripted) onStep(n *node, e TraceEvent) {
+func (s *scriptRunner) onStep(n *node, e TraceEvent) {
 	if e.Step == StepFailed {
-		s.ends = append(s.ends, verdict{e.Member, n.name})
+		s.declarations = append(s.declarations, deathDeclaration{e.Member, n.name})
 	}
 	if s.show == "trace" {
-		s.line("%-3s %s", n.name, e.What)
+		s.printf("%-3s %s", n.name, e.What)
 	}
 }
 
-func (s *scripted) onEvent(n *node, ev Event) {
-	if s.show == "events" && ev.Member.Name != s.but {
-		s.line("%-3s %s", n.name, describe(ev))
+func (s *scriptRunner) onEvent(n *node, ev Event) {
+	if s.show == "events" && ev.Member.Name != s.hidden {
+		s.printf("%-3s %s", n.name, describe(ev))
 	}
 }
 
-func (s *scripted) onUser(n *node, e UserEvent) {
+func (s *scriptRunner) onUserEvent(n *node, e UserEvent) {
 	if s.show == "events" {
-		s.line("%-3s event %s %q at Lamport time %d", n.name, e.Name, e.Payload, e.Time)
+		s.printf("%-3s event %s %q at Lamport time %d", n.name, e.Name, e.Payload, e.Time)
 	}
 }
 
 // onSent prints a datagram in words under "show wire".
-func (s *scripted) onSent(from, to netip.AddrPort, b []byte) {
+func (s *scriptRunner) onSent(from, to netip.AddrPort, b []byte) {
 	if s.show != "wire" {
 		return
 	}
-	r := wire.NewReader(b[headerFixed:])
+	r := wire.NewReader(b[fixedHeaderSize:])
 	r.Bytes(MaxLabel)
 	sections, _, err := decodeSections(nil, r)
 	if err != nil {
-		s.line("%v", err)
+		s.printf("%v", err)
 		return
 	}
-	var words []string
+	var summaries []string
 	for _, sec := range sections {
-		words = append(words, sec.words())
+		summaries = append(summaries, sec.summary())
 	}
-	s.line("%d -> %d  %s", hostOf(from), hostOf(to), strings.Join(words, ", "))
+	s.printf("%d -> %d  %s", hostOf(from), hostOf(to), strings.Join(summaries, ", "))
 }
 
-func (sec section) words() string {
+func (sec section) summary() string {
 	switch sec.kind {
 	case kindPing:
 		return "ping " + string(sec.probe.target)

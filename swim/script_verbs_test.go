@@ -10,85 +10,85 @@ import (
 	"praetor/internal/dev/script"
 )
 
-func (s *scripted) crash(c script.Command) string {
+func (s *scriptRunner) crash(c script.Command) string {
 	s.g.node(c.Arg(0)).up = false
 	return ""
 }
 
-func (s *scripted) leave(c script.Command) string {
+func (s *scriptRunner) leave(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	n.pool.Leave(s.g.now)
-	s.g.serve(n)
+	s.g.applyEffects(n)
 	return ""
 }
 
-func (s *scripted) forceLeave(c script.Command) string {
+func (s *scriptRunner) forceLeave(c script.Command) string {
 	n := s.g.node(c.Arg(1))
 	if err := n.pool.ForceLeave(s.g.now, c.Arg(0), c.Has("prune")); err != nil {
 		return err.Error()
 	}
-	s.g.serve(n)
+	s.g.applyEffects(n)
 	return s.flush()
 }
 
-func (s *scripted) fire(c script.Command) string {
+func (s *scriptRunner) fire(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	for range c.Int("count", 1) {
 		if _, err := n.pool.Fire(s.g.now, UserEvent{Name: c.Arg(1), Payload: []byte(c.Arg(2))}); err != nil {
 			return err.Error()
 		}
 	}
-	s.g.serve(n)
+	s.g.applyEffects(n)
 	return s.flush()
 }
 
-func (s *scripted) tags(c script.Command) string {
+func (s *scriptRunner) tags(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	if err := n.pool.SetTags(s.g.now, parseTags(c.Arg(1))); err != nil {
 		return err.Error()
 	}
-	s.g.serve(n)
+	s.g.applyEffects(n)
 	return ""
 }
 
-func (s *scripted) cut(c script.Command) string {
-	s.sever(s.host(c.Arg(0)), s.host(c.Arg(1)))
+func (s *scriptRunner) cut(c script.Command) string {
+	s.disconnect(s.host(c.Arg(0)), s.host(c.Arg(1)))
 	s.g.datagramsOnly = c.Verb == "cut-datagrams"
 	return ""
 }
 
 // host returns the host of a node, or the number itself.
-func (s *scripted) host(arg string) int {
+func (s *scriptRunner) host(arg string) int {
 	if n, err := strconv.Atoi(arg); err == nil {
 		return n
 	}
 	return s.g.node(arg).host
 }
 
-func (s *scripted) sever(a, b int) {
-	if s.cuts == nil {
-		s.cuts = map[[2]int]bool{}
+func (s *scriptRunner) disconnect(a, b int) {
+	if s.downLinks == nil {
+		s.downLinks = map[[2]int]bool{}
 	}
-	s.cuts[[2]int{a, b}], s.cuts[[2]int{b, a}] = true, true
-	s.g.cut = func(from, to int) bool { return s.cuts[[2]int{from, to}] }
+	s.downLinks[[2]int{a, b}], s.downLinks[[2]int{b, a}] = true, true
+	s.g.linkDown = func(from, to int) bool { return s.downLinks[[2]int{from, to}] }
 }
 
-func (s *scripted) partition(c script.Command) string {
+func (s *scriptRunner) partition(c script.Command) string {
 	left, right, _ := strings.Cut(c.Arg(0), "|")
 	for _, a := range strings.Split(left, ",") {
 		for _, b := range strings.Split(right, ",") {
-			s.sever(s.g.node(a).host, s.g.node(b).host)
+			s.disconnect(s.g.node(a).host, s.g.node(b).host)
 		}
 	}
 	return ""
 }
 
-func (s *scripted) heal(script.Command) string {
-	s.cuts, s.g.cut, s.g.datagramsOnly = nil, nil, false
+func (s *scriptRunner) heal(script.Command) string {
+	s.downLinks, s.g.linkDown, s.g.datagramsOnly = nil, nil, false
 	return ""
 }
 
-func (s *scripted) slow(c script.Command) string {
+func (s *scriptRunner) slow(c script.Command) string {
 	d, err := time.ParseDuration(c.Arg(1))
 	if err != nil {
 		return err.Error()
@@ -98,12 +98,12 @@ func (s *scripted) slow(c script.Command) string {
 }
 
 // stall lets a node run only for awake after each time blocked.
-func (s *scripted) stall(c script.Command) string {
+func (s *scriptRunner) stall(c script.Command) string {
 	s.g.node(c.Arg(0)).stall = stall{c.Duration("blocked", 0), c.Duration("awake", 0), s.g.now}
 	return ""
 }
 
-func (s *scripted) loss(c script.Command) string {
+func (s *scriptRunner) loss(c script.Command) string {
 	percent, err := strconv.Atoi(c.Arg(0))
 	if err != nil {
 		return err.Error()
@@ -112,12 +112,12 @@ func (s *scripted) loss(c script.Command) string {
 	return ""
 }
 
-func (s *scripted) doShow(c script.Command) string {
-	s.show, s.but = c.Arg(0), c.Named["but"]
+func (s *scriptRunner) doShow(c script.Command) string {
+	s.show, s.hidden = c.Arg(0), c.Named["but"]
 	return ""
 }
 
-func (s *scripted) doRun(c script.Command) string {
+func (s *scriptRunner) doRun(c script.Command) string {
 	d, err := time.ParseDuration(c.Arg(0))
 	if err != nil {
 		return err.Error()
@@ -127,21 +127,21 @@ func (s *scripted) doRun(c script.Command) string {
 }
 
 // until runs until all nodes that are up see exactly the nodes that are up.
-func (s *scripted) until(c script.Command) string {
+func (s *scriptRunner) until(c script.Command) string {
 	d, err := time.ParseDuration(c.Arg(1))
 	if err != nil {
 		return err.Error()
 	}
-	from := s.g.now
-	if s.g.runUntil(d, s.g.agree) {
-		s.line("all agree, after %.1fs", (s.g.now - from).Seconds())
+	start := s.g.now
+	if s.g.runUntil(d, s.g.converged) {
+		s.printf("all agree, after %.1fs", (s.g.now - start).Seconds())
 	} else {
-		s.line("no agreement")
+		s.printf("no agreement")
 	}
 	return s.flush()
 }
 
-func (s *scripted) members(c script.Command) string {
+func (s *scriptRunner) members(c script.Command) string {
 	var b []string
 	for _, m := range s.g.node(c.Arg(0)).pool.Members() {
 		b = append(b, strings.TrimSpace(fmt.Sprintf("%-3s %-8s %-7s incarnation %d  %v  %s", m.Name, m.ID, m.State, m.Incarnation, m.Addr.Addr(), formatTags(m.Tags))))
@@ -151,8 +151,8 @@ func (s *scripted) members(c script.Command) string {
 
 // views prints what each member believes. Members with the same view share a
 // line.
-func (s *scripted) views(script.Command) string {
-	who := map[string][]string{}
+func (s *scriptRunner) views(script.Command) string {
+	nodesByView := map[string][]string{}
 	var order []string
 	for _, n := range s.g.nodes {
 		if !n.up {
@@ -163,20 +163,20 @@ func (s *scripted) views(script.Command) string {
 			b = append(b, fmt.Sprintf("%s %v/%d", m.Name, m.State, m.Incarnation))
 		}
 		v := strings.Join(b, "  ")
-		if who[v] == nil {
+		if nodesByView[v] == nil {
 			order = append(order, v)
 		}
-		who[v] = append(who[v], n.name)
+		nodesByView[v] = append(nodesByView[v], n.name)
 	}
 	var b []string
 	for _, v := range order {
-		b = append(b, strings.Join(who[v], ",")+" see  "+v)
+		b = append(b, strings.Join(nodesByView[v], ",")+" see  "+v)
 	}
 	return strings.Join(b, "\n")
 }
 
 // stats prints the counters that are not zero, except those of traffic.
-func (s *scripted) stats(c script.Command) string {
+func (s *scriptRunner) stats(c script.Command) string {
 	st := s.g.node(c.Arg(0)).pool.Stats()
 	st.Traffic = Traffic{}
 	var b []string
@@ -188,39 +188,39 @@ func (s *scripted) stats(c script.Command) string {
 	return strings.Join(b, ", ")
 }
 
-// A verdict is that a suspicion of a member ended at another one, which so
+// A deathDeclaration is that a suspicion of a member ended at another one, which so
 // declared it dead.
-type verdict struct{ of, by string }
+type deathDeclaration struct{ subject, observer string }
 
 // declared prints which members were declared dead, how often, and by which
 // others, in the order in which the members started.
-func (s *scripted) declared(script.Command) string {
+func (s *scriptRunner) declared(script.Command) string {
 	var b []string
 	for _, n := range s.g.nodes {
-		var by []string
+		var observers []string
 		times := 0
-		for _, e := range s.ends {
-			if e.of != n.name {
+		for _, e := range s.declarations {
+			if e.subject != n.name {
 				continue
 			}
-			if times++; !slices.Contains(by, e.by) {
-				by = append(by, e.by)
+			if times++; !slices.Contains(observers, e.observer) {
+				observers = append(observers, e.observer)
 			}
 		}
 		switch {
-		case len(by) > 3:
-			b = append(b, fmt.Sprintf("%-3s %3dx by %d members", n.name, times, len(by)))
-		case len(by) > 0:
-			b = append(b, fmt.Sprintf("%-3s %3dx by %s", n.name, times, strings.Join(by, ", ")))
+		case len(observers) > 3:
+			b = append(b, fmt.Sprintf("%-3s %3dx by %d members", n.name, times, len(observers)))
+		case len(observers) > 0:
+			b = append(b, fmt.Sprintf("%-3s %3dx by %s", n.name, times, strings.Join(observers, ", ")))
 		}
 	}
 	return strings.Join(b, "\n")
 }
 
-// tell sends a datagram of claims to a member. A claim is "STATE NAME
+// sendClaims sends a datagram of claims to a member. A claim is "STATE NAME
 // INCARNATION ACCUSER [ID]", or "alive NAME INCARNATION HOST ID [MIN-MAX]"
 // with the range of protocols, or "unknown KIND".
-func (s *scripted) tell(c script.Command) string {
+func (s *scriptRunner) sendClaims(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	b := appendHeader(nil, n.pool.cfg.Label)
 	for _, line := range strings.Split(c.Input, "\n") {
@@ -251,13 +251,13 @@ func (s *scripted) tell(c script.Command) string {
 		}
 		b = appendClaim(b, m, accuser)
 	}
-	n.pool.Packet(s.g.now, hostAddr(99), seal(b))
-	s.g.serve(n)
+	n.pool.Packet(s.g.now, hostAddr(99), setChecksum(b))
+	s.g.applyEffects(n)
 	return s.flush()
 }
 
-// raw sends bytes to a member: quoted text with Go escapes.
-func (s *scripted) raw(c script.Command) string {
+// sendRaw sends bytes to a member: quoted text with Go escapes.
+func (s *scriptRunner) sendRaw(c script.Command) string {
 	n := s.g.node(c.Arg(0))
 	for _, line := range strings.Split(c.Input, "\n") {
 		b, err := strconv.Unquote(`"` + line + `"`)

@@ -41,7 +41,7 @@ func InspectState(b []byte) iter.Seq[Said] {
 				continue
 			}
 			for _, r := range decodeRecords(wire.NewReader(section)) {
-				if !yield(r.said()) {
+				if !yield(r.toSaid()) {
 					return
 				}
 			}
@@ -56,7 +56,7 @@ func sectionsOf(b []byte) iter.Seq2[sectionKind, []byte] {
 		if version := r.Byte(); version < MinProtocol || version > ProtocolVersion {
 			return
 		}
-		r.Take(headerFixed - 1)
+		r.Take(fixedHeaderSize - 1)
 		r.Bytes(MaxLabel)
 		for r.Err() == nil && r.Len() > 0 {
 			kind, body := sectionKind(r.Byte()), r.Bytes(MaxStream)
@@ -67,7 +67,7 @@ func sectionsOf(b []byte) iter.Seq2[sectionKind, []byte] {
 	}
 }
 
-func (c *claim) said() Said {
+func (c *claim) toSaid() Said {
 	return Said{Kind: c.state.String(), Name: c.Name, Incarnation: c.incarnation, Addr: c.Addr, Accuser: c.accuser}
 }
 
@@ -77,7 +77,7 @@ func inspect(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
 	switch kind {
 	case kindPing, kindAck, kindNack, kindPingReq:
 		p := decodeProbe(kind, body)
-		return Said{Kind: probeWords[kind], Seq: uint32(p.seq), Name: p.target}, true
+		return Said{Kind: probeKindNames[kind], Seq: uint32(p.seq), Name: p.target}, true
 	case kindAlive:
 		c = decodeAlive(body)
 	case kindSuspect, kindDead, kindLeft, kindPruned:
@@ -85,31 +85,31 @@ func inspect(kind sectionKind, body *wire.Reader) (s Said, ok bool) {
 	default:
 		return Said{}, false
 	}
-	return c.said(), true
+	return c.toSaid(), true
 }
 
-var probeWords = [...]string{kindPing: "ping", kindAck: "ack", kindNack: "nack", kindPingReq: "ping-req"}
+var probeKindNames = [...]string{kindPing: "ping", kindAck: "ack", kindNack: "nack", kindPingReq: "ping-req"}
 
 // Learn makes this Pool know the members of all the others at once, as if the
 // group had existed for a long time. It causes no events and no gossip. It is
 // for simulations of large groups, in which joining would take most of the
 // time.
-func (p *Pool) Learn(now time.Duration, group []*Pool) {
-	p.at(now)
+func (p *Pool) Learn(now time.Duration, pools []*Pool) {
+	p.setNow(now)
 	s := &p.members
-	larger := make(map[string]*member, len(group))
-	larger[p.self.Name] = p.self
+	byName := make(map[string]*member, len(pools))
+	byName[p.self.Name] = p.self
 	for _, m := range s.ring {
-		larger[m.Name] = m
+		byName[m.Name] = m
 	}
-	s.byName = larger
-	made := make([]member, 0, len(group)) // one allocation takes less memory than many
-	for _, q := range group {
+	s.byName = byName
+	added := make([]member, 0, len(pools)) // one allocation takes less memory than many
+	for _, q := range pools {
 		if s.byName[q.self.Name] != nil || len(s.byName) >= MaxMembers {
 			continue
 		}
-		made = append(made, member{description: q.self.description, Incarnation: q.self.Incarnation, changed: p.now})
-		m := &made[len(made)-1]
+		added = append(added, member{description: q.self.description, Incarnation: q.self.Incarnation, changed: p.now})
+		m := &added[len(added)-1]
 		s.byName[m.Name] = m
 		s.ring = append(s.ring, m)
 		s.live++

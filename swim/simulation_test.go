@@ -14,7 +14,7 @@ func TestInspectReturnsTheStatementsOfAMessage(t *testing.T) {
 	b = appendClaim(b, m, "")
 	b = appendSection(b, 99, []byte("of a newer version"))
 	m.State = Dead
-	b = seal(appendClaim(b, m, "a"))
+	b = setChecksum(appendClaim(b, m, "a"))
 	var got []string
 	for s := range Inspect(b) {
 		got = append(got, fmt.Sprintf("%s %s %d %d", s.Kind, s.Name, s.Seq, s.Incarnation))
@@ -25,7 +25,7 @@ func TestInspectReturnsTheStatementsOfAMessage(t *testing.T) {
 }
 
 func FuzzInspect(f *testing.F) {
-	f.Add(seal(appendPing(appendHeader(nil, ""), 1, "a")))
+	f.Add(setChecksum(appendPing(appendHeader(nil, ""), 1, "a")))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		n := 0
 		for range Inspect(b) {

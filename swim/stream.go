@@ -14,9 +14,9 @@ import (
 const maxExchanges = 64
 
 var (
-	errTimeout = errors.New("no answer over the stream in time")
-	errBusy    = errors.New("too many exchanges over streams are under way")
-	errAnswer  = errors.New("an answer that was not asked for")
+	errTimeout         = errors.New("no answer over the stream in time")
+	errBusy            = errors.New("too many exchanges over streams are under way")
+	errUnexpectedReply = errors.New("an answer that was not asked for")
 )
 
 // purpose says what an exchange over a stream is for.
@@ -37,9 +37,9 @@ type exchange struct {
 	join    *join         // forJoin
 }
 
-// exchange asks the driver to send body to an address over a stream. It
+// startExchange asks the driver to send body to an address over a stream. It
 // returns false if too many exchanges are under way.
-func (p *Pool) exchange(x exchange, to netip.AddrPort, body []byte) bool {
+func (p *Pool) startExchange(x exchange, to netip.AddrPort, body []byte) bool {
 	if len(p.exchanges) >= maxExchanges {
 		p.stats.Dropped.Full++
 		return false
@@ -54,13 +54,13 @@ func (p *Pool) exchange(x exchange, to netip.AddrPort, body []byte) bool {
 
 // frame makes a complete message out of sections.
 func (p *Pool) frame(body []byte) []byte {
-	b := make([]byte, 0, headerFixed+1+len(p.cfg.Label)+len(body))
-	return p.counted(seal(append(appendHeader(b, p.cfg.Label), body...)))
+	b := make([]byte, 0, fixedHeaderSize+1+len(p.cfg.Label)+len(body))
+	return p.countBytesOut(setChecksum(append(appendHeader(b, p.cfg.Label), body...)))
 }
 
-// counted counts the bytes of a message that is about to be sent over a
+// countBytesOut counts the bytes of a message that is about to be sent over a
 // stream.
-func (p *Pool) counted(b []byte) []byte {
+func (p *Pool) countBytesOut(b []byte) []byte {
 	p.stats.Traffic.BytesOut += uint64(len(b))
 	return b
 }
@@ -72,7 +72,7 @@ func (p *Pool) tickStreams() {
 		if i < 0 {
 			return
 		}
-		p.finish(p.exchanges[i].id, nil, errTimeout)
+		p.finishExchange(p.exchanges[i].id, nil, errTimeout)
 	}
 }
 
@@ -80,14 +80,14 @@ func (p *Pool) tickStreams() {
 // that came back; otherwise err says why none did. A reply to an exchange that
 // has ended or never existed is ignored.
 func (p *Pool) StreamReply(now time.Duration, id StreamID, b []byte, err error) {
-	p.at(now)
+	p.setNow(now)
 	if !p.departure.done {
-		p.finish(id, b, err)
+		p.finishExchange(id, b, err)
 	}
 }
 
-// finish removes an exchange and handles its result.
-func (p *Pool) finish(id StreamID, b []byte, err error) {
+// finishExchange removes an exchange and handles its result.
+func (p *Pool) finishExchange(id StreamID, b []byte, err error) {
 	i := slices.IndexFunc(p.exchanges, func(x exchange) bool { return x.id == id })
 	if i < 0 {
 		return
@@ -96,38 +96,38 @@ func (p *Pool) finish(id StreamID, b []byte, err error) {
 	p.exchanges = slices.Delete(p.exchanges, i, i+1)
 	var sections []section
 	if err == nil {
-		sections, err = p.openStream(b)
+		sections, err = p.decodeStream(b)
 	}
 	if err == nil && len(sections) == 0 {
-		err = errAnswer
+		err = errUnexpectedReply
 	}
 	if err != nil {
 		p.stats.Traffic.StreamErrors++
 	} else {
-		p.endSilence()
+		p.recordContact()
 	}
 	switch x.purpose {
 	case forProbe:
 		if err == nil && sections[0].kind == kindAck && sections[0].probe.seq == x.seq {
-			p.ack(x.seq)
+			p.handleAck(x.seq)
 		}
 	case forPushPull:
 		if err == nil {
 			p.merge(sections)
 		}
 	case forJoin:
-		p.joinReply(x.join, sections, err)
+		p.handleJoinReply(x.join, sections, err)
 	}
 }
 
-// openStream decodes a message from a stream.
-func (p *Pool) openStream(b []byte) ([]section, error) {
+// decodeStream decodes a message from a stream.
+func (p *Pool) decodeStream(b []byte) ([]section, error) {
 	p.stats.Traffic.BytesIn += uint64(len(b))
 	if len(b) > MaxStream {
 		p.stats.Dropped.Oversized++
 		return nil, fmt.Errorf("message of %d bytes, at most %d", len(b), MaxStream)
 	}
-	return p.open(nil, b)
+	return p.decodeMessage(nil, b)
 }
 
 // IsState reports whether a request over a stream brings all that another
@@ -136,7 +136,7 @@ func (p *Pool) openStream(b []byte) ([]section, error) {
 // only a few at a time.
 func IsState(b []byte) bool {
 	r := wire.NewReader(b)
-	r.Take(headerFixed)
+	r.Take(fixedHeaderSize)
 	r.Bytes(MaxLabel)
 	return sectionKind(r.Byte()) == kindMembers
 }
@@ -145,12 +145,12 @@ func IsState(b []byte) bool {
 // the frame to write back. An error says what is wrong with the request. The
 // driver then closes the connection. The Pool does not keep b.
 func (p *Pool) StreamRequest(now time.Duration, from netip.AddrPort, b []byte) (reply []byte, err error) {
-	p.at(now)
-	sections, err := p.openStream(b)
+	p.setNow(now)
+	sections, err := p.decodeStream(b)
 	if err != nil {
 		return nil, fmt.Errorf("swim: serve stream from %v: %w", from, err)
 	}
-	p.endSilence()
+	p.recordContact()
 	if p.departure.done {
 		return nil, fmt.Errorf("swim: serve stream from %v: this member has left", from)
 	}
@@ -162,13 +162,13 @@ func (p *Pool) StreamRequest(now time.Duration, from netip.AddrPort, b []byte) (
 			}
 			p.stats.Dropped.Misdirected++
 		case kindJoin:
-			return p.frame(p.admission(s.node)), nil
+			return p.frame(p.handleJoinRequest(s.node)), nil
 		case kindMembers:
-			if err := p.strangers(s.records); err != nil {
+			if err := p.checkAdmission(s.records); err != nil {
 				return nil, fmt.Errorf("swim: serve stream from %v: %w", from, err)
 			}
 			p.merge(sections)
-			return p.frame(p.state()), nil
+			return p.frame(p.encodeState()), nil
 		}
 	}
 	return nil, fmt.Errorf("swim: serve stream from %v: nothing to answer in it", from)

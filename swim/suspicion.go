@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// confirmations is K of lifeguard IV-B: how many accusers beyond the first
+// maxConfirmations is K of lifeguard IV-B: how many accusers beyond the first
 // bring a suspicion down to its shortest time.
-const confirmations = 3
+const maxConfirmations = 3
 
 // A suspicion runs while a member is Suspect. At its end the member is
 // declared dead, unless it has refuted.
@@ -30,8 +30,8 @@ type suspicion struct {
 	accusers accusers // the first accuser and those that confirmed, at most k+1
 	declared bool     // another member has already declared the suspect dead
 
-	warning time.Duration // how long before the end the suspect is warned; 0: never
-	warned  time.Duration // when the suspect was warned, or Never
+	warnBefore time.Duration // how long before the end the suspect is warned; 0: never
+	warnedAt   time.Duration // when the suspect was warned, or Never
 }
 
 // accusers holds the names of the members that suspect another one.
@@ -49,20 +49,20 @@ func (s *suspicion) due() time.Duration {
 	switch {
 	case s.declared:
 		due = s.start + s.min*9/10
-	case s.warned != Never:
-		due = max(due, s.warned+s.warning)
+	case s.warnedAt != Never:
+		due = max(due, s.warnedAt+s.warnBefore)
 	}
 	return due
 }
 
-// next returns when to warn the suspect or, if that is not to be done, when
+// nextAction returns when to warn the suspect or, if that is not to be done, when
 // the suspicion ends. A suspect that k other members have accused too gets no
 // warning: it would not answer.
-func (s *suspicion) next() time.Duration {
-	if s.warning == 0 || s.warned != Never || s.k > 0 && len(s.accusers) > s.k {
+func (s *suspicion) nextAction() time.Duration {
+	if s.warnBefore == 0 || s.warnedAt != Never || s.k > 0 && len(s.accusers) > s.k {
 		return s.due()
 	}
-	return s.due() - s.warning
+	return s.due() - s.warnBefore
 }
 
 // confirm adds an accuser. It reports whether the confirmation counts: the
@@ -78,16 +78,16 @@ func (s *suspicion) confirm(accuser string) bool {
 // suspicionTimeout is the formula of lifeguard IV-B. It falls from most
 // without a confirmation to least with k of them. It falls with the logarithm,
 // so the first confirmations count most.
-func suspicionTimeout(least, most time.Duration, confirmed, k int) time.Duration {
+func suspicionTimeout(shortest, longest time.Duration, confirmed, k int) time.Duration {
 	if k < 1 {
-		return least
+		return shortest
 	}
-	share := math.Log(float64(confirmed+1)) / math.Log(float64(k+1))
-	return max(least, most-time.Duration(share*float64(most-least)))
+	fraction := math.Log(float64(confirmed+1)) / math.Log(float64(k+1))
+	return max(shortest, longest-time.Duration(fraction*float64(longest-shortest)))
 }
 
-// shortestSuspicion is Min of lifeguard IV-B in a group of n live members.
-func shortestSuspicion(mult, n int, interval time.Duration) time.Duration {
+// minSuspicionTimeout is Min of lifeguard IV-B in a group of n live members.
+func minSuspicionTimeout(mult, n int, interval time.Duration) time.Duration {
 	scale := max(1, math.Log10(float64(max(n, 1))))
 	return time.Duration(float64(mult) * scale * float64(interval))
 }
@@ -95,15 +95,15 @@ func shortestSuspicion(mult, n int, interval time.Duration) time.Duration {
 // newSuspicion starts a suspicion that accuser has raised.
 func (p *Pool) newSuspicion(accuser string) *suspicion {
 	n := p.members.live
-	least := shortestSuspicion(p.cfg.SuspicionMult, n, p.cfg.ProbeInterval)
-	s := &suspicion{start: p.now, min: least, max: least, accusers: []string{accuser}, warned: Never}
+	shortest := minSuspicionTimeout(p.cfg.SuspicionMult, n, p.cfg.ProbeInterval)
+	s := &suspicion{start: p.now, min: shortest, max: shortest, accusers: []string{accuser}, warnedAt: Never}
 	if !p.cfg.Disable.Buddy {
-		s.warning = p.cfg.ProbeTimeout
+		s.warnBefore = p.cfg.ProbeTimeout
 	}
 	// Waiting for confirmations makes sense only if K others can confirm. Three
 	// members cannot: the suspect, its accuser and this member.
-	if !p.cfg.Disable.Suspicion && n-2 >= confirmations {
-		s.max, s.k = least*time.Duration(p.cfg.SuspicionMaxMult), confirmations
+	if !p.cfg.Disable.Suspicion && n-2 >= maxConfirmations {
+		s.max, s.k = shortest*time.Duration(p.cfg.SuspicionMaxMult), maxConfirmations
 	}
 	return s
 }
@@ -130,7 +130,7 @@ func (s *suspects) remove(m *member) {
 func (s *suspects) refresh() {
 	s.due = Never
 	for _, m := range s.list {
-		s.due = min(s.due, m.suspicion.next())
+		s.due = min(s.due, m.suspicion.nextAction())
 	}
 }
 
@@ -141,7 +141,7 @@ func (s *suspects) expired(now time.Duration) *member {
 		return nil
 	}
 	for _, m := range s.list {
-		if now >= m.suspicion.next() {
+		if now >= m.suspicion.nextAction() {
 			return m
 		}
 	}
@@ -156,52 +156,52 @@ func (p *Pool) tickSuspects() {
 		if m == nil {
 			return
 		}
-		if s := m.suspicion; s.next() != s.due() {
-			p.warn(m)
+		if s := m.suspicion; s.nextAction() != s.due() {
+			p.warnSuspect(m)
 			continue
 		}
 		p.trace(StepFailed, m, m.Incarnation, (p.now - m.suspicion.start).Round(time.Millisecond), m.suspicion.accusers)
-		p.end(m, standing{Dead, m.Incarnation}, p.self.Name)
+		p.markDeadOrLeft(m, versionedState{Dead, m.Incarnation}, p.self.Name)
 	}
 }
 
-// warn tells a suspect that it is about to be declared dead. If either member
+// warnSuspect tells a suspect that it is about to be declared dead. If either member
 // was cut off for a moment, the suspicion or its refutation may have been
 // lost.
-func (p *Pool) warn(m *member) {
-	warnsSuspect.Hit()
-	m.suspicion.warned = p.now
+func (p *Pool) warnSuspect(m *member) {
+	traceSuspectWarned.Hit()
+	m.suspicion.warnedAt = p.now
 	p.suspects.refresh()
-	p.accuse(m)
+	p.sendAccusation(m)
 }
 
-// accuse tells m what this member believes about it, so that m can refute.
-func (p *Pool) accuse(m *member) { p.send(m.Addr, appendClaim(nil, m, p.self.Name)) }
+// sendAccusation tells m what this member believes about it, so that m can refute.
+func (p *Pool) sendAccusation(m *member) { p.send(m.Addr, appendClaim(nil, m, p.self.Name)) }
 
 // A silence is a time in which this member hears from nobody: neither from the
 // member that it probes nor from any other. Either all others are down, or
 // this member is cut off itself. The first message after the silence shows
 // that it was cut off.
 type silence struct {
-	heard    time.Duration // when a message of another member last arrived
-	isolated bool          // a probe has failed since then, and no message arrived during it
+	lastContact time.Duration // when a message of another member last arrived
+	isolated    bool          // a probe has failed since then, and no message arrived during it
 }
 
-// endSilence notes that a message of another member has arrived. If that ends
+// recordContact notes that a message of another member has arrived. If that ends
 // a silence, this member was the one that was cut off. The members that it
 // accused meanwhile could neither hear of it nor refute it, so it tells them
 // now.
-func (p *Pool) endSilence() {
-	since := p.heard
-	p.heard = p.now
+func (p *Pool) recordContact() {
+	since := p.lastContact
+	p.lastContact = p.now
 	if !p.isolated {
 		return
 	}
 	p.isolated = false
-	hearsAgain.Hit()
+	traceIsolationEnded.Hit()
 	for _, m := range p.members.ring {
 		if m.State == Suspect || m.State == Dead && m.changed > since {
-			p.accuse(m)
+			p.sendAccusation(m)
 		}
 	}
 }

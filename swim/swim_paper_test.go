@@ -14,8 +14,8 @@ import (
 // Gupta, Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process
 // Group Membership Protocol", DSN 2002. All are in virtual time.
 
-// plain configures a member as in the paper: without Lifeguard and streams.
-func plain(c *Config) {
+// usePlainSWIM configures a member as in the paper: without Lifeguard and streams.
+func usePlainSWIM(c *Config) {
 	c.Disable = Disable{Health: true, Suspicion: true, Buddy: true, StreamProbe: true}
 	c.PushPullInterval, c.ReconnectInterval = 0, 0
 }
@@ -26,26 +26,26 @@ func plain(c *Config) {
 func TestFirstDetectionTakesOnePoint58Periods(t *testing.T) {
 	for _, n := range []int{8, 16, 32, 64, 128}[:testdepth.Pick(1, 3, 5)] {
 		periods, trials := 0.0, 40+1200/n
-		g := newGroup(t, uint64(n))
-		g.conf = plain
+		g := newCluster(t, uint64(n))
+		g.conf = usePlainSWIM
 		var detected time.Duration
 		g.onStep = func(_ *node, e TraceEvent) {
 			if detected == 0 && e.Step == StepSuspected {
 				detected = g.now
 			}
 		}
-		g.settled(n)
+		g.startConverged(n)
 		for i := range trials {
 			victim := g.nodes[1+i%(n-1)]
 			g.run(time.Duration(g.rng.Int64N(int64(3 * time.Second))))
 			victim.up, detected = false, 0
 			crashed := g.now
 			g.runUntil(time.Minute, func() bool { return detected != 0 })
-			begun := detected - time.Second // the suspicion ends the period of the probe
-			periods += math.Ceil((begun - crashed).Seconds())
+			probeStart := detected - time.Second // the suspicion ends the period of the probe
+			periods += math.Ceil((probeStart - crashed).Seconds())
 			// It refutes: it was away only for a moment.
-			victim.up, victim.wake = true, Never
-			g.serve(victim)
+			victim.up, victim.nextTick = true, Never
+			g.applyEffects(victim)
 			g.run(3 * time.Second)
 		}
 		mean := periods / float64(trials)
@@ -62,9 +62,9 @@ func TestFirstDetectionTakesOnePoint58Periods(t *testing.T) {
 // many.
 func TestMessageLoadPerMemberIsConstant(t *testing.T) {
 	for _, n := range []int{8, 16, 55, 128}[:testdepth.Pick(2, 3, 4)] {
-		g := newGroup(t, 3)
-		g.conf = plain
-		g.settled(n)
+		g := newCluster(t, 3)
+		g.conf = usePlainSWIM
+		g.startConverged(n)
 		g.run(20 * time.Second)
 		g.sent = 0
 		g.run(30 * time.Second)
@@ -79,31 +79,31 @@ func TestMessageLoadPerMemberIsConstant(t *testing.T) {
 func TestDisseminationReachesEveryoneInLogPeriods(t *testing.T) {
 	for _, n := range []int{8, 32, 128}[:testdepth.Pick(1, 2, 3)] {
 		worst := time.Duration(0)
-		g := newGroup(t, uint64(n))
+		g := newCluster(t, uint64(n))
 		// With the default multiplier about one update in a hundred misses a member,
 		// which then gets it by push-pull. This test has no push-pull.
-		g.conf = func(c *Config) { plain(c); c.RetransmitMult = 10 }
-		known := 0
-		g.onEv = func(_ *node, e Event) {
+		g.conf = func(c *Config) { usePlainSWIM(c); c.RetransmitMult = 10 }
+		updated := 0
+		g.onEvent = func(_ *node, e Event) {
 			if e.Kind == Updated {
-				known++
+				updated++
 			}
 		}
-		g.settled(n)
+		g.startConverged(n)
 		g.run(10 * time.Second)
 		for _, m := range g.nodes { // from here on pings and acks alone
 			m.pool.cfg.GossipInterval = time.Hour
 		}
 		for i := range 8 {
-			known = 0
-			from := g.nodes[i%n]
+			updated = 0
+			origin := g.nodes[i%n]
 			start := g.now
-			if err := from.pool.SetTags(g.now, map[string]string{"v": fmt.Sprint(i)}); err != nil {
+			if err := origin.pool.SetTags(g.now, map[string]string{"v": fmt.Sprint(i)}); err != nil {
 				t.Fatal(err)
 			}
-			g.serve(from)
-			if !g.runUntil(2*time.Minute, func() bool { return known == n-1 }) {
-				t.Fatalf("n = %d: only %d of %d heard", n, known, n-1)
+			g.applyEffects(origin)
+			if !g.runUntil(2*time.Minute, func() bool { return updated == n-1 }) {
+				t.Fatalf("n = %d: only %d of %d heard", n, updated, n-1)
 			}
 			worst = max(worst, g.now-start)
 			g.run(30 * time.Second)
@@ -151,18 +151,18 @@ func TestEveryMemberIsProbedInEachPass(t *testing.T) {
 			last[m.Name] = i
 		}
 		if rng.IntN(25) == 0 && len(s.ring) > 3 {
-			out := s.ring[rng.IntN(len(s.ring))]
-			delete(last, out.Name)
-			s.remove(func(m *member) bool { return m == out })
+			removed := s.ring[rng.IntN(len(s.ring))]
+			delete(last, removed.Name)
+			s.remove(func(m *member) bool { return m == removed })
 		}
 		m := s.advance(rng)
 		if m == nil {
 			continue
 		}
 		last[m.Name] = i
-		for name, at := range last {
-			if i-at > 2*30 {
-				t.Fatalf("step %d: %s was last probed at %d", i, name, at)
+		for name, step := range last {
+			if i-step > 2*30 {
+				t.Fatalf("step %d: %s was last probed at %d", i, name, step)
 			}
 		}
 	}
@@ -196,17 +196,17 @@ func TestJoinerIsInsertedAtARandomPosition(t *testing.T) {
 // swim 4.1: each member piggybacks an update at most lambda * log(n) times.
 func TestUpdateIsSentAtMostLambdaLogNTimes(t *testing.T) {
 	for _, n := range []int{3, 9, 40} {
-		g := newGroup(t, 9)
+		g := newCluster(t, 9)
 		g.conf = func(c *Config) { c.PushPullInterval = 0 }
-		g.settled(n)
+		g.startConverged(n)
 		g.run(20 * time.Second)
 		sent := map[int]int{}
 		g.onSent = sentCounter(t, "n2", sent)
-		from := g.node("n2")
-		if err := from.pool.SetTags(g.now, map[string]string{"a": "b"}); err != nil {
+		origin := g.node("n2")
+		if err := origin.pool.SetTags(g.now, map[string]string{"a": "b"}); err != nil {
 			t.Fatal(err)
 		}
-		g.serve(from)
+		g.applyEffects(origin)
 		g.run(time.Minute)
 		limit := 4 * int(math.Ceil(math.Log10(float64(n+1))))
 		for host, k := range sent {
@@ -229,9 +229,9 @@ func TestProbabilityThatAProbeFails(t *testing.T) {
 		q float64
 		k int
 	}{{.95, 1}, {.90, 1}, {.90, 2}, {.80, 3}} {
-		g := newGroup(t, 77)
-		g.conf = func(cfg *Config) { plain(cfg); cfg.IndirectChecks = c.k; cfg.SuspicionMult = 1000 }
-		g.settled(24)
+		g := newCluster(t, 77)
+		g.conf = func(cfg *Config) { usePlainSWIM(cfg); cfg.IndirectChecks = c.k; cfg.SuspicionMult = 1000 }
+		g.startConverged(24)
 		g.loss = 1 - c.q
 		g.run(testdepth.Pick[time.Duration](200, 200, 500) * time.Second)
 		var sent, failed float64
@@ -250,8 +250,8 @@ func TestProbabilityThatAProbeFails(t *testing.T) {
 
 // swim 4.2: only the member itself may increment its incarnation number.
 func TestOnlyTheMemberItselfRaisesItsIncarnation(t *testing.T) {
-	g := newGroup(t, 4)
-	g.conf = plain
+	g := newCluster(t, 4)
+	g.conf = usePlainSWIM
 	g.loss = 0.35
 	g.startAll(8)
 	g.run(5 * time.Minute)

@@ -24,35 +24,35 @@ type guard struct {
 
 // ServeHTTP implements http.Handler.
 func (g guard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if g.foreign(r) {
+	if g.isCrossSiteWrite(r) {
 		early.Reject(w, r, "Access is restricted: a web page of "+r.Header.Get("Origin")+" may not write to this agent", http.StatusForbidden)
 		return
 	}
 	g.next.ServeHTTP(w, r)
 }
 
-// foreign reports whether a request is a write by a page that is not the agent's.
+// isCrossSiteWrite reports whether a request is a write by a page that is not the agent's.
 //
 // A proxy in front may change Host, so the page is also known by its own header.
 // Who has configured Access-Control-Allow-Origin wants other sites to write.
-func (g guard) foreign(r *http.Request) bool {
+func (g guard) isCrossSiteWrite(r *http.Request) bool {
 	origin := r.Header.Get("Origin")
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
 		return false
 	}
-	if origin == "" || g.allowsOthers() {
+	if origin == "" || g.allowsCrossOrigin() {
 		return false
 	}
-	if g.cfg.Local && rebound(r) {
+	if g.cfg.Local && isDNSRebinding(r) {
 		return true
 	}
-	from, err := url.Parse(origin)
-	same := err == nil && strings.EqualFold(from.Host, r.Host)
+	originURL, err := url.Parse(origin)
+	same := err == nil && strings.EqualFold(originURL.Host, r.Host)
 	return !same && r.Header.Get("Sec-Fetch-Site") != "same-origin" && r.Header.Get(PageHeader) == ""
 }
 
-func (g guard) allowsOthers() bool {
+func (g guard) allowsCrossOrigin() bool {
 	for name := range g.cfg.Headers {
 		if strings.EqualFold(name, "Access-Control-Allow-Origin") {
 			return true
@@ -61,15 +61,15 @@ func (g guard) allowsOthers() bool {
 	return false
 }
 
-// rebound reports whether a request came to a loopback address under a name that
+// isDNSRebinding reports whether a request came to a loopback address under a name that
 // is not this machine's. A site can have its own name resolve to 127.0.0.1, and its
 // page then counts as the agent's for the browser.
-func rebound(r *http.Request) bool {
-	at, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	if at == nil {
+func isDNSRebinding(r *http.Request) bool {
+	addr, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
+	if addr == nil {
 		return false
 	}
-	local, err := netip.ParseAddrPort(at.String())
+	local, err := netip.ParseAddrPort(addr.String())
 	if err != nil || !local.Addr().Unmap().IsLoopback() {
 		return false
 	}

@@ -29,14 +29,14 @@ import (
 // answer is sent only if it differs from the one before. A page that comes back gives the
 // index that it has, ask=/v1/catalog/nodes?index=7, and is sent what is newer.
 const (
-	maxAsks  = 32
-	maxBody  = 64 << 20 // bytes of one answer
-	askEvery = time.Second
-	beat     = 5 * time.Second
+	maxQueries        = 32
+	maxBody           = 64 << 20 // bytes of one answer
+	pollInterval      = time.Second
+	keepaliveInterval = 5 * time.Second
 )
 
-// answer is one line of the stream.
-type answer struct {
+// update is one line of the stream.
+type update struct {
 	Ask    int             `json:"ask"`
 	Status int             `json:"status"`
 	Leader bool            `json:"leader"` // the server that answered knows one
@@ -62,15 +62,15 @@ func (s *stream) send(line any) error {
 	return errors.Join(s.enc.Encode(line), s.out.Flush())
 }
 
-// live answers until the browser leaves.
-func (p *page) live(w http.ResponseWriter, r *http.Request) {
-	asks := r.URL.Query()["ask"]
-	if len(asks) > maxAsks {
-		http.Error(w, "too many questions: at most "+strconv.Itoa(maxAsks), http.StatusBadRequest)
+// serveLive answers until the browser leaves.
+func (p *page) serveLive(w http.ResponseWriter, r *http.Request) {
+	queries := r.URL.Query()["ask"]
+	if len(queries) > maxQueries {
+		http.Error(w, "too many questions: at most "+strconv.Itoa(maxQueries), http.StatusBadRequest)
 		return
 	}
-	for _, ask := range asks {
-		if !strings.HasPrefix(ask, "/v1/") {
+	for _, query := range queries {
+		if !strings.HasPrefix(query, "/v1/") {
 			http.Error(w, "only paths below /v1/ can be asked", http.StatusBadRequest)
 			return
 		}
@@ -85,17 +85,17 @@ func (p *page) live(w http.ResponseWriter, r *http.Request) {
 	if s.send(map[string]string{"version": p.version}) != nil {
 		return
 	}
-	var all sync.WaitGroup
-	defer all.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer cancel()
-	for i, ask := range asks {
-		all.Go(func() { defer cancel(); p.follow(ctx, r, i, ask, s) })
+	for i, query := range queries {
+		wg.Go(func() { defer cancel(); p.watch(ctx, r, i, query, s) })
 	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(beat):
+		case <-time.After(keepaliveInterval):
 			if s.send(struct{}{}) != nil {
 				return
 			}
@@ -103,32 +103,32 @@ func (p *page) live(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// follow asks one question again and again until ctx ends or the browser is gone.
-func (p *page) follow(ctx context.Context, r *http.Request, number int, ask string, s *stream) {
+// watch asks one question again and again until ctx ends or the browser is gone.
+func (p *page) watch(ctx context.Context, r *http.Request, number int, query string, s *stream) {
 	seed := maphash.MakeSeed()
 	var last uint64
-	index := indexOf(ask)
+	index := queryIndex(query)
 	for ctx.Err() == nil {
-		begun := time.Now()
-		a, next, ok := p.ask(ctx, r, ask, index)
+		start := time.Now()
+		result, next, ok := p.runQuery(ctx, r, query, index)
 		if !ok || ctx.Err() != nil {
 			return
 		}
-		a.Ask, a.Index = number, next
-		text := append([]byte(a.Error+strconv.Itoa(a.Status)+strconv.FormatBool(a.Leader)+strconv.FormatBool(a.Filtered)), a.Body...)
+		result.Ask, result.Index = number, next
+		text := append([]byte(result.Error+strconv.Itoa(result.Status)+strconv.FormatBool(result.Leader)+strconv.FormatBool(result.Filtered)), result.Body...)
 		if sum := maphash.Bytes(seed, text); sum != last {
 			last = sum
-			if s.send(a) != nil {
+			if s.send(result) != nil {
 				return
 			}
 		}
 		// Where much changes all the time, a long list is sent less often.
-		pause := 50*time.Millisecond + time.Duration(len(a.Body))*time.Second/(2<<20)
+		pause := 50*time.Millisecond + time.Duration(len(result.Body))*time.Second/(2<<20)
 		if index = next; index == "" {
-			pause = max(pause, askEvery-time.Since(begun))
+			pause = max(pause, pollInterval-time.Since(start))
 		}
-		if a.Status == http.StatusUnauthorized || a.Status == http.StatusForbidden {
-			pause = beat // rights seldom change
+		if result.Status == http.StatusUnauthorized || result.Status == http.StatusForbidden {
+			pause = keepaliveInterval // rights seldom change
 		}
 		select {
 		case <-ctx.Done():
@@ -137,19 +137,19 @@ func (p *page) follow(ctx context.Context, r *http.Request, number int, ask stri
 	}
 }
 
-// indexOf returns the index that a question has.
-func indexOf(ask string) string {
-	_, query, _ := strings.Cut(ask, "?")
+// queryIndex returns the index that a question has.
+func queryIndex(path string) string {
+	_, query, _ := strings.Cut(path, "?")
 	q, _ := url.ParseQuery(query)
 	return q.Get("index")
 }
 
-// ask asks once, in the name of the browser. With an index it waits until there is
+// runQuery asks once, in the name of the browser. With an index it waits until there is
 // something newer. It returns the index to go on with, or "" where there is none.
-func (p *page) ask(ctx context.Context, r *http.Request, ask, index string) (a answer, next string, ok bool) {
-	u, err := url.Parse(ask)
+func (p *page) runQuery(ctx context.Context, r *http.Request, path, index string) (result update, next string, ok bool) {
+	u, err := url.Parse(path)
 	if err != nil {
-		return answer{Status: http.StatusBadRequest, Error: err.Error()}, "", true
+		return update{Status: http.StatusBadRequest, Error: err.Error()}, "", true
 	}
 	if index != "" {
 		q := u.Query()
@@ -160,34 +160,34 @@ func (p *page) ask(ctx context.Context, r *http.Request, ask, index string) (a a
 	req := r.Clone(ctx)
 	req.URL, req.RequestURI = u, u.RequestURI()
 	req.Header.Del("Accept-Encoding")
-	rec := &record{header: http.Header{}, status: http.StatusOK}
+	rec := &responseBuffer{header: http.Header{}, status: http.StatusOK}
 	p.next.ServeHTTP(rec, req)
 	h := rec.header
-	a = answer{Status: rec.status, Leader: h.Get("X-Consul-Knownleader") != "false"}
-	a.Filtered = h.Get("X-Consul-Results-Filtered-By-Acls") == "true"
-	a.Age, _ = strconv.Atoi(h.Get("X-Consul-Lastcontact"))
+	result = update{Status: rec.status, Leader: h.Get("X-Consul-Knownleader") != "false"}
+	result.Filtered = h.Get("X-Consul-Results-Filtered-By-Acls") == "true"
+	result.Age, _ = strconv.Atoi(h.Get("X-Consul-Lastcontact"))
 	switch {
 	case rec.status == http.StatusOK && json.Valid(rec.body.Bytes()):
-		a.Body = rec.body.Bytes()
+		result.Body = rec.body.Bytes()
 	case rec.status == http.StatusNotFound: // nothing there, yet one can wait for it
 	default:
-		a.Error = strings.TrimSpace(rec.body.String())
-		return a, "", true
+		result.Error = strings.TrimSpace(rec.body.String())
+		return result, "", true
 	}
-	return a, h.Get("X-Consul-Index"), true
+	return result, h.Get("X-Consul-Index"), true
 }
 
-// record keeps an answer in memory.
-type record struct {
+// responseBuffer keeps an answer in memory.
+type responseBuffer struct {
 	header http.Header
 	status int
 	body   bytes.Buffer
 }
 
-func (r *record) Header() http.Header    { return r.header }
-func (r *record) WriteHeader(status int) { r.status = status }
+func (r *responseBuffer) Header() http.Header    { return r.header }
+func (r *responseBuffer) WriteHeader(status int) { r.status = status }
 
-func (r *record) Write(b []byte) (int, error) {
+func (r *responseBuffer) Write(b []byte) (int, error) {
 	if r.body.Len()+len(b) > maxBody {
 		return 0, errors.New("the answer is too long for the page")
 	}

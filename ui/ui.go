@@ -45,7 +45,7 @@ type Config struct {
 type page struct {
 	cfg     Config
 	files   fs.FS
-	tags    map[string]string // the ETag of each embedded file, by name
+	etags   map[string]string // the ETag of each embedded file, by name
 	version string            // changes whenever a file does
 	next    http.Handler
 }
@@ -57,7 +57,7 @@ func New(cfg Config, next http.Handler) http.Handler {
 		cfg.Path = DefaultPath
 	}
 	if !cfg.On {
-		return off{guard{cfg, next}}
+		return disabled{guard{cfg, next}}
 	}
 	p := &page{cfg: cfg, next: guard{cfg, next}}
 	if cfg.Dir != "" {
@@ -65,13 +65,13 @@ func New(cfg Config, next http.Handler) http.Handler {
 		return p
 	}
 	p.files, _ = fs.Sub(embedded, "page") // fails for a malformed name only
-	p.tags, p.version = tagsOf(p.files)
+	p.etags, p.version = hashFiles(p.files)
 	return p
 }
 
-// tagsOf returns an ETag for each file, and one text for all of them.
-func tagsOf(files fs.FS) (tags map[string]string, version string) {
-	tags = map[string]string{}
+// hashFiles returns an ETag for each file, and one text for all of them.
+func hashFiles(files fs.FS) (etags map[string]string, version string) {
+	etags = map[string]string{}
 	all := sha256.New()
 	_ = fs.WalkDir(files, ".", func(name string, d fs.DirEntry, _ error) error {
 		if d.IsDir() {
@@ -80,10 +80,10 @@ func tagsOf(files fs.FS) (tags map[string]string, version string) {
 		text, _ := fs.ReadFile(files, name) // embedded files can always be read
 		sum := sha256.Sum256(text)
 		all.Write(sum[:])
-		tags[name] = `"` + hex.EncodeToString(sum[:8]) + `"`
+		etags[name] = `"` + hex.EncodeToString(sum[:8]) + `"`
 		return nil
 	})
-	return tags, hex.EncodeToString(all.Sum(nil)[:8])
+	return etags, hex.EncodeToString(all.Sum(nil)[:8])
 }
 
 // ServeHTTP implements http.Handler.
@@ -91,47 +91,47 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	name, inside := strings.CutPrefix(r.URL.Path, p.cfg.Path)
 	switch {
 	case r.URL.Path == "/robots.txt":
-		p.header(w)
+		p.setHeaders(w)
 		_, _ = w.Write([]byte("User-agent: *\nDisallow: /\n"))
 	case r.URL.Path == "/" && p.cfg.Path != "/", r.URL.Path+"/" == p.cfg.Path:
-		p.header(w)
-		lead(w, http.StatusMovedPermanently, p.cfg.Path[strings.LastIndex(r.URL.Path, "/")+1:])
+		p.setHeaders(w)
+		redirect(w, http.StatusMovedPermanently, p.cfg.Path[strings.LastIndex(r.URL.Path, "/")+1:])
 	case !inside || strings.HasPrefix(r.URL.Path, "/v1/"):
 		p.next.ServeHTTP(w, r)
 	case name == "live":
-		p.header(w)
-		p.live(w, r)
+		p.setHeaders(w)
+		p.serveLive(w, r)
 	default:
-		p.header(w)
-		p.file(w, r, name)
+		p.setHeaders(w)
+		p.serveFile(w, r, name)
 	}
 }
 
-// file serves one file, or leads to the start page: a path such as
+// serveFile serves one file, or leads to the start page: a path such as
 // dc1/services/web, as Consul's pages have it, becomes #/dc1/services/web.
-func (p *page) file(w http.ResponseWriter, r *http.Request, name string) {
+func (p *page) serveFile(w http.ResponseWriter, r *http.Request, name string) {
 	if name == "" {
 		name = "index.html"
 	}
 	if _, err := fs.Stat(p.files, name); err != nil {
-		asked := r.URL.EscapedPath()[len(p.cfg.Path):]
-		lead(w, http.StatusFound, "./"+strings.Repeat("../", strings.Count(asked, "/"))+"#/"+asked)
+		route := r.URL.EscapedPath()[len(p.cfg.Path):]
+		redirect(w, http.StatusFound, "./"+strings.Repeat("../", strings.Count(route, "/"))+"#/"+route)
 		return
 	}
 	w.Header().Set("Cache-Control", "no-cache") // so all files are of one version after an upgrade
-	if tag := p.tags[name]; tag != "" {
+	if tag := p.etags[name]; tag != "" {
 		w.Header().Set("ETag", tag)
 	}
 	if name == "index.html" {
-		p.start(w, r)
+		p.serveIndex(w, r)
 		return
 	}
 	http.ServeFileFS(w, r, p.files, name)
 }
 
-// start serves the start page. It says how to come from there to /v1/, which
+// serveIndex serves the start page. It says how to come from there to /v1/, which
 // depends on the content path; all else in it is relative already.
-func (p *page) start(w http.ResponseWriter, r *http.Request) {
+func (p *page) serveIndex(w http.ResponseWriter, r *http.Request) {
 	text, err := fs.ReadFile(p.files, "index.html")
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -142,8 +142,8 @@ func (p *page) start(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write([]byte(strings.Replace(string(text), `data-api="../v1/"`, `data-api="`+up+`v1/"`, 1)))
 }
 
-// header sets what every answer of the page has.
-func (p *page) header(w http.ResponseWriter) {
+// setHeaders sets what every answer of the page has.
+func (p *page) setHeaders(w http.ResponseWriter) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", Policy)
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -153,21 +153,21 @@ func (p *page) header(w http.ResponseWriter) {
 	}
 }
 
-// lead sends the browser to a relative address. http.Redirect would make it an
+// redirect sends the browser to a relative address. http.Redirect would make it an
 // absolute path, which is wrong behind a proxy that serves the agent below a path.
-func lead(w http.ResponseWriter, status int, to string) {
+func redirect(w http.ResponseWriter, status int, to string) {
 	w.Header().Set("Location", to)
 	w.WriteHeader(status)
 }
 
-// off stands in for the page where it is off.
-type off struct{ next http.Handler }
+// disabled stands in for the page where it is off.
+type disabled struct{ next http.Handler }
 
 // ServeHTTP implements http.Handler.
-func (o off) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (d disabled) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Path == "/" {
 		_, _ = w.Write([]byte("The web page is off on this agent: start it with -ui, or set ui_config.enabled.\n"))
 		return
 	}
-	o.next.ServeHTTP(w, r)
+	d.next.ServeHTTP(w, r)
 }

@@ -11,13 +11,13 @@ import (
 	"testing"
 )
 
-// api stands for the API: it says what it was asked.
-var api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+// echoAPI stands for the API: it says what it was asked.
+var echoAPI = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Consul-Index", "7")
 	_, _ = w.Write([]byte(`"` + r.Method + " " + r.URL.String() + `"`))
 })
 
-func ask(h http.Handler, method, target string, header ...string) *http.Response {
+func serve(h http.Handler, method, target string, header ...string) *http.Response {
 	r := httptest.NewRequest(method, target, nil)
 	for i := 0; i < len(header); i += 2 {
 		r.Header.Set(header[i], header[i+1])
@@ -28,8 +28,8 @@ func ask(h http.Handler, method, target string, header ...string) *http.Response
 }
 
 // All ways to the page are relative, so they are right behind any proxy.
-func TestEveryPathBelowTheContentPathLeadsToTheStartPage(t *testing.T) {
-	for _, c := range []struct{ path, asked, leads string }{
+func TestRedirectsToIndexPage(t *testing.T) {
+	for _, c := range []struct{ path, target, want string }{
 		{"/ui/", "/", "ui/"},
 		{"/ui/", "/ui", "ui/"},
 		{"/a/b/", "/", "a/b/"},
@@ -37,19 +37,19 @@ func TestEveryPathBelowTheContentPathLeadsToTheStartPage(t *testing.T) {
 		{"/ui/", "/ui/services", "./#/services"},
 		{"/ui/", "/ui/dc1/kv/a%2Fb/50%25", "./../../../#/dc1/kv/a%2Fb/50%25"},
 	} {
-		res := ask(New(Config{On: true, Path: c.path}, api), "GET", c.asked)
-		if got := res.Header.Get("Location"); got != c.leads || res.StatusCode/100 != 3 {
-			t.Errorf("with the content path %s, %s leads to %q with %s, want %q", c.path, c.asked, got, res.Status, c.leads)
+		res := serve(New(Config{On: true, Path: c.path}, echoAPI), "GET", c.target)
+		if got := res.Header.Get("Location"); got != c.want || res.StatusCode/100 != 3 {
+			t.Errorf("with the content path %s, %s leads to %q with %s, want %q", c.path, c.target, got, res.Status, c.want)
 		}
 	}
 }
 
-func TestThePageKnowsTheWayToTheAPI(t *testing.T) {
-	for path, way := range map[string]string{"/ui/": "../v1/", "/a/b/": "../../v1/", "/": "v1/"} {
-		res := ask(New(Config{On: true, Path: path}, api), "GET", path)
-		text := body(t, res)
-		if !strings.Contains(text, `data-api="`+way+`"`) {
-			t.Errorf("the page at %s does not name %s:\n%s", path, way, text)
+func TestIndexPageHasRelativeAPIPath(t *testing.T) {
+	for path, apiPath := range map[string]string{"/ui/": "../v1/", "/a/b/": "../../v1/", "/": "v1/"} {
+		res := serve(New(Config{On: true, Path: path}, echoAPI), "GET", path)
+		text := readBody(t, res)
+		if !strings.Contains(text, `data-api="`+apiPath+`"`) {
+			t.Errorf("the page at %s does not name %s:\n%s", path, apiPath, text)
 		}
 		if got := res.Header.Get("Content-Security-Policy"); got != Policy {
 			t.Errorf("its policy is %q", got)
@@ -57,18 +57,18 @@ func TestThePageKnowsTheWayToTheAPI(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotThePageIsTheAPIs(t *testing.T) {
-	for _, c := range []struct{ path, asked string }{{"/ui/", "/v1/kv/ui/"}, {"/ui/", "/other"}, {"/", "/v1/kv/a//b"}} {
-		if got, want := body(t, ask(New(Config{On: true, Path: c.path}, api), "GET", c.asked)), `"GET `+c.asked+`"`; got != want {
-			t.Errorf("%s answers %s, want %s", c.asked, got, want)
+func TestOtherPathsReachAPI(t *testing.T) {
+	for _, c := range []struct{ path, target string }{{"/ui/", "/v1/kv/ui/"}, {"/ui/", "/other"}, {"/", "/v1/kv/a//b"}} {
+		if got, want := readBody(t, serve(New(Config{On: true, Path: c.path}, echoAPI), "GET", c.target)), `"GET `+c.target+`"`; got != want {
+			t.Errorf("%s answers %s, want %s", c.target, got, want)
 		}
 	}
 }
 
-func TestAForeignPageCannotWrite(t *testing.T) {
-	const here = "http://agent:8500/v1/kv/a"
+func TestCrossSiteWritesAreRejected(t *testing.T) {
+	const target = "http://agent:8500/v1/kv/a"
 	for _, c := range []struct {
-		who     string
+		name    string
 		method  string
 		headers []string
 		status  int
@@ -81,19 +81,19 @@ func TestAForeignPageCannotWrite(t *testing.T) {
 		{"a foreign page", "PUT", []string{"Origin", "http://evil.example"}, 403},
 		{"a foreign page in a sandbox", "POST", []string{"Origin", "null"}, 403},
 	} {
-		if res := ask(New(Config{On: true}, api), c.method, here, c.headers...); res.StatusCode != c.status {
-			t.Errorf("%s gets %s, want %d", c.who, res.Status, c.status)
+		if res := serve(New(Config{On: true}, echoAPI), c.method, target, c.headers...); res.StatusCode != c.status {
+			t.Errorf("%s gets %s, want %d", c.name, res.Status, c.status)
 		}
 	}
-	open := Config{On: true, Headers: map[string]string{"access-control-allow-origin": "*"}}
-	if res := ask(New(open, api), "PUT", here, "Origin", "http://friend.example"); res.StatusCode != 200 {
+	cors := Config{On: true, Headers: map[string]string{"access-control-allow-origin": "*"}}
+	if res := serve(New(cors, echoAPI), "PUT", target, "Origin", "http://friend.example"); res.StatusCode != 200 {
 		t.Errorf("a page that the configuration allows gets %s", res.Status)
 	}
 }
 
 // A site can have its own name resolve to 127.0.0.1. For the browser its page is the agent's then.
-func TestANameOfAnotherSiteIsNotThisMachine(t *testing.T) {
-	srv := httptest.NewServer(New(Config{On: true, Local: true}, api))
+func TestDNSRebindingIsRejected(t *testing.T) {
+	srv := httptest.NewServer(New(Config{On: true, Local: true}, echoAPI))
 	defer srv.Close()
 	for host, status := range map[string]int{"127.0.0.1": 200, "localhost": 200, "evil.example": 403} {
 		r, err := http.NewRequest("PUT", srv.URL+"/v1/kv/a", nil)
@@ -115,7 +115,7 @@ func TestANameOfAnotherSiteIsNotThisMachine(t *testing.T) {
 }
 
 // Nothing is sent twice: the second question waits for what is newer than the first answer.
-func TestLiveGoesOnFromTheLastAnswer(t *testing.T) {
+func TestLiveResumesFromLastIndex(t *testing.T) {
 	waits := make(chan string, 1)
 	srv := httptest.NewServer(New(Config{On: true}, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("wait") {
@@ -123,7 +123,7 @@ func TestLiveGoesOnFromTheLastAnswer(t *testing.T) {
 			<-r.Context().Done()
 			return
 		}
-		api(w, r)
+		echoAPI(w, r)
 	})))
 	defer srv.Close()
 	res, err := srv.Client().Get(srv.URL + "/ui/live?ask=/v1/catalog/nodes")
@@ -143,13 +143,13 @@ func TestLiveGoesOnFromTheLastAnswer(t *testing.T) {
 }
 
 // A module that is found late is loaded late: each level of imports is a round trip.
-func TestTheStartPageNamesEveryModule(t *testing.T) {
-	start, err := fs.ReadFile(embedded, "page/index.html")
+func TestIndexPagePreloadsEveryModule(t *testing.T) {
+	index, err := fs.ReadFile(embedded, "page/index.html")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var modules []string
-	for _, m := range regexp.MustCompile(`(?:rel="modulepreload" href|src)="(.+?)"`).FindAllStringSubmatch(string(start), -1) {
+	for _, m := range regexp.MustCompile(`(?:rel="modulepreload" href|src)="(.+?)"`).FindAllStringSubmatch(string(index), -1) {
 		modules = append(modules, m[1])
 	}
 	var want []string
@@ -166,7 +166,7 @@ func TestTheStartPageNamesEveryModule(t *testing.T) {
 	}
 }
 
-func body(t *testing.T, res *http.Response) string {
+func readBody(t *testing.T, res *http.Response) string {
 	t.Helper()
 	var b strings.Builder
 	if _, err := bufio.NewReader(res.Body).WriteTo(&b); err != nil {

@@ -49,7 +49,7 @@ type Store struct {
 
 // NewStore returns an empty store with a leader: n1 of three healthy servers.
 func NewStore() *Store {
-	s := &Store{Known: true, Health: health()}
+	s := &Store{Known: true, Health: healthyReport()}
 	s.view.Store(&state.View{Index: 10, KV: kv.New(), Catalog: catalog.New(), ACL: acl.New()})
 	return s
 }
@@ -144,8 +144,8 @@ func (s *Store) Peers() []string {
 	return []string{"10.0.0.1:8300", "10.0.0.2:8300", "10.0.0.3:8300"}
 }
 
-// health returns the report on three healthy servers.
-func health() server.Health {
+// healthyReport returns the report on three healthy servers.
+func healthyReport() server.Health {
 	h := server.Health{Healthy: true, FailureTolerance: 1}
 	for i := 1; i <= 3; i++ {
 		h.Servers = append(h.Servers, server.ServerHealth{
@@ -170,7 +170,7 @@ func (s *Store) ServerHealth(context.Context) (server.Health, error) { return s.
 
 // Transfer implements api.Operator. There is no voter "id-9".
 func (s *Store) Transfer(_ context.Context, id string) error {
-	s.note("transfer to %q", id)
+	s.record("transfer to %q", id)
 	if id == "id-9" {
 		return api.Invalidf("transfer leadership: no voter has the ID %q", id)
 	}
@@ -179,14 +179,14 @@ func (s *Store) Transfer(_ context.Context, id string) error {
 
 // RemovePeer implements api.Operator. There is no server "id-9".
 func (s *Store) RemovePeer(_ context.Context, id, addr string) error {
-	s.note("remove peer id=%q address=%q", id, addr)
+	s.record("remove peer id=%q address=%q", id, addr)
 	if id == "id-9" {
 		return api.Invalidf("remove peer: no server in the Raft configuration has the ID %q", id)
 	}
 	return s.Fail
 }
 
-func (s *Store) note(format string, args ...any) {
+func (s *Store) record(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls = append(s.calls, fmt.Sprintf(format, args...))
@@ -203,16 +203,16 @@ func (s *Store) Took() (calls []string) {
 // Agent is an api.Agent that keeps what it is given and records what it is
 // asked to do. The zero value is ready to use.
 type Agent struct {
-	mu       sync.Mutex
-	calls    []string
-	services []*catalog.Service
-	checks   []*catalog.Check
-	events   []api.UserEvent
-	more     chan struct{} // closed when an event arrives; nil: nobody is waiting
-	moved    chan struct{} // closed when the services change; nil: nobody is waiting
+	mu              sync.Mutex
+	calls           []string
+	services        []*catalog.Service
+	checks          []*catalog.Check
+	events          []api.UserEvent
+	eventAdded      chan struct{} // closed when an event arrives; nil: nobody is waiting
+	servicesChanged chan struct{} // closed when the services change; nil: nobody is waiting
 }
 
-func (a *Agent) note(format string, args ...any) {
+func (a *Agent) record(format string, args ...any) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.calls = append(a.calls, fmt.Sprintf(format, args...))
@@ -249,7 +249,7 @@ func (a *Agent) Self() api.Self {
 
 // Join implements api.Agent. It cannot reach 10.9.9.9.
 func (a *Agent) Join(_ context.Context, addr string, wan bool) error {
-	a.note("join %s wan=%v", addr, wan)
+	a.record("join %s wan=%v", addr, wan)
 	switch addr {
 	case "10.9.9.9":
 		return fmt.Errorf("join 10.9.9.9:8301: connection refused")
@@ -260,14 +260,14 @@ func (a *Agent) Join(_ context.Context, addr string, wan bool) error {
 }
 
 // Leave implements api.Agent.
-func (a *Agent) Leave(context.Context) error { a.note("leave"); return nil }
+func (a *Agent) Leave(context.Context) error { a.record("leave"); return nil }
 
 // LeaveWAN implements api.WANPool.
-func (a *Agent) LeaveWAN(context.Context) error { a.note("leave-wan"); return nil }
+func (a *Agent) LeaveWAN(context.Context) error { a.record("leave-wan"); return nil }
 
 // ForceLeave implements api.Agent. There is no member called nobody.
 func (a *Agent) ForceLeave(_ context.Context, name string, prune bool) error {
-	a.note("force-leave %s prune=%v", name, prune)
+	a.record("force-leave %s prune=%v", name, prune)
 	if name == "nobody" {
 		return api.Missingf("agent: No node found with name %q", name)
 	}
@@ -279,9 +279,9 @@ func (a *Agent) ForceLeave(_ context.Context, name string, prune bool) error {
 func (a *Agent) Keyring(_ context.Context, req keyring.Request, localOnly bool) ([]api.Keyring, error) {
 	const one, two = "AAECAwQFBgcICQoLDA0ODw==", "Dw4NDAsKCQgHBgUEAwIBAA=="
 	if req.Op != keyring.List {
-		a.note("keyring %v %s", req.Op, req.Key.Encode())
+		a.record("keyring %v %s", req.Op, req.Key.Encode())
 	} else if localOnly {
-		a.note("keyring list local-only")
+		a.record("keyring list local-only")
 	}
 	ring := api.Keyring{
 		Datacenter: "dc1", NumNodes: 2,
@@ -295,19 +295,19 @@ func (a *Agent) Keyring(_ context.Context, req keyring.Request, localOnly bool) 
 }
 
 // Reload implements api.Agent.
-func (a *Agent) Reload(context.Context) error { a.note("reload"); return nil }
+func (a *Agent) Reload(context.Context) error { a.record("reload"); return nil }
 
 // Fire implements api.Agent. The first event has the ID that ends in 1.
 func (a *Agent) Fire(_ context.Context, e api.UserEvent) (api.UserEvent, error) {
-	a.note("fire %s node=%q service=%q tag=%q %q", e.Name, e.NodeFilter, e.ServiceFilter, e.TagFilter, e.Payload)
+	a.record("fire %s node=%q service=%q tag=%q %q", e.Name, e.NodeFilter, e.ServiceFilter, e.TagFilter, e.Payload)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e.LTime = uint64(len(a.events) + 1)
 	e.ID = fmt.Sprintf("b54fe110-7af5-cafc-d1fb-%012x", e.LTime)
 	a.events = append(a.events, e)
-	if a.more != nil {
-		close(a.more)
-		a.more = nil
+	if a.eventAdded != nil {
+		close(a.eventAdded)
+		a.eventAdded = nil
 	}
 	return e, nil
 }
@@ -316,10 +316,10 @@ func (a *Agent) Fire(_ context.Context, e api.UserEvent) (api.UserEvent, error) 
 func (a *Agent) Events() ([]api.UserEvent, <-chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.more == nil {
-		a.more = make(chan struct{})
+	if a.eventAdded == nil {
+		a.eventAdded = make(chan struct{})
 	}
-	return slices.Clone(a.events), a.more
+	return slices.Clone(a.events), a.eventAdded
 }
 
 // Metrics implements api.Agent.
@@ -349,20 +349,20 @@ func (a *Agent) Services() []*catalog.Service {
 func (a *Agent) WatchServices() ([]*catalog.Service, <-chan struct{}) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.moved == nil {
-		a.moved = make(chan struct{})
+	if a.servicesChanged == nil {
+		a.servicesChanged = make(chan struct{})
 	}
-	return slices.Clone(a.services), a.moved
+	return slices.Clone(a.services), a.servicesChanged
 }
 
-// change sets the services and wakes everybody who watches them.
-func (a *Agent) change(services []*catalog.Service) {
+// setServices sets the services and wakes everybody who watches them.
+func (a *Agent) setServices(services []*catalog.Service) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.services = services
-	if a.moved != nil {
-		close(a.moved)
-		a.moved = nil
+	if a.servicesChanged != nil {
+		close(a.servicesChanged)
+		a.servicesChanged = nil
 	}
 }
 
@@ -372,7 +372,7 @@ func (a *Agent) Checks() []*catalog.Check { return a.checks }
 // RegisterService implements api.Agent.
 func (a *Agent) RegisterService(_ context.Context, d api.ServiceDefinition, replace bool) error {
 	b, err := json.Marshal(d)
-	a.note("register service replace=%v %s", replace, b)
+	a.record("register service replace=%v %s", replace, b)
 	s := &catalog.Service{ID: d.ID, Service: d.Name, Tags: d.Tags, Port: d.Port, Address: d.Address, Meta: d.Meta}
 	if s.ID == "" {
 		s.ID = d.Name
@@ -381,16 +381,16 @@ func (a *Agent) RegisterService(_ context.Context, d api.ServiceDefinition, repl
 		s.Weights = *d.Weights
 	}
 	others := slices.DeleteFunc(a.Services(), func(old *catalog.Service) bool { return old.ID == s.ID })
-	a.change(append(others, s))
+	a.setServices(append(others, s))
 	return err
 }
 
 // DeregisterService implements api.Agent.
 func (a *Agent) DeregisterService(_ context.Context, id string) error {
-	a.note("deregister service %s", id)
+	a.record("deregister service %s", id)
 	before := a.Services()
 	after := slices.DeleteFunc(slices.Clone(before), func(s *catalog.Service) bool { return s.ID == id })
-	a.change(after)
+	a.setServices(after)
 	if len(after) == len(before) {
 		return api.Missingf("Unknown service ID %q. Ensure that the service ID is passed, not the service name.", id)
 	}
@@ -400,14 +400,14 @@ func (a *Agent) DeregisterService(_ context.Context, id string) error {
 // RegisterCheck implements api.Agent.
 func (a *Agent) RegisterCheck(_ context.Context, d api.CheckDefinition) error {
 	b, err := json.Marshal(d)
-	a.note("register check %s", b)
+	a.record("register check %s", b)
 	a.checks = append(a.checks, &catalog.Check{Node: "n1", CheckID: d.Name, Name: d.Name, Status: catalog.Critical})
 	return err
 }
 
 // DeregisterCheck implements api.Agent.
 func (a *Agent) DeregisterCheck(_ context.Context, id string) error {
-	a.note("deregister check %s", id)
+	a.record("deregister check %s", id)
 	if id == "nothing" {
 		return unknownCheck(id)
 	}
@@ -422,7 +422,7 @@ func unknownCheck(id string) error {
 // begins with "service:", the rest is the service's ID. The check "nothing"
 // does not exist.
 func (a *Agent) UpdateTTL(_ context.Context, id, status, output string) error {
-	a.note("update %s %s %d bytes: %.40q", id, status, len(output), output)
+	a.record("update %s %s %d bytes: %.40q", id, status, len(output), output)
 	if id == "nothing" {
 		return unknownCheck(id)
 	}
@@ -437,7 +437,7 @@ func (a *Agent) UpdateTTL(_ context.Context, id, status, output string) error {
 
 // Maintenance implements api.Agent.
 func (a *Agent) Maintenance(_ context.Context, service string, on bool, reason string) error {
-	a.note("maintenance %q on=%v %q", service, on, reason)
+	a.record("maintenance %q on=%v %q", service, on, reason)
 	if service == "nothing" {
 		return api.Missingf("Unknown service ID %q. Ensure that the service ID is passed, not the service name.", service)
 	}

@@ -62,7 +62,7 @@ const (
 // and both calls must write the same. It sets the Size of meta, and its Version
 // to SharedVersion unless it is OwnVersion.
 func Write(w io.Writer, meta Meta, save func(io.Writer) error) error {
-	measure := &summed{hash: sha256.New()}
+	measure := &checksumWriter{hash: sha256.New()}
 	if err := save(measure); err != nil {
 		return err
 	}
@@ -70,45 +70,45 @@ func Write(w io.Writer, meta Meta, save func(io.Writer) error) error {
 	if meta.Version != OwnVersion {
 		meta.Version = SharedVersion
 	}
-	head, err := json.Marshal(meta)
+	metaJSON, err := json.Marshal(meta)
 	if err != nil {
 		return fmt.Errorf("archive: encode %s: %w", metaName, err)
 	}
-	zip, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // three times as fast as the default, and hardly larger
-	files := tar.NewWriter(zip)
-	put := func(name string, size int64, write func(io.Writer) error) {
+	gz, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // three times as fast as the default, and hardly larger
+	tw := tar.NewWriter(gz)
+	addFile := func(name string, size int64, write func(io.Writer) error) {
 		if err == nil {
-			err = files.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size})
+			err = tw.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size})
 		}
 		if err == nil {
-			err = write(files)
+			err = write(tw)
 		}
 	}
-	all := func(b []byte) func(io.Writer) error {
+	writeBytes := func(b []byte) func(io.Writer) error {
 		return func(w io.Writer) error { _, err := w.Write(b); return err }
 	}
-	headSum := sha256.Sum256(head)
-	sums := sumLine(headSum[:], metaName) + sumLine(measure.hash.Sum(nil), stateName)
-	put(metaName, int64(len(head)), all(head))
-	put(stateName, measure.n, save)
-	put(sumsName, int64(len(sums)), all([]byte(sums)))
+	metaSum := sha256.Sum256(metaJSON)
+	sums := sumLine(metaSum[:], metaName) + sumLine(measure.hash.Sum(nil), stateName)
+	addFile(metaName, int64(len(metaJSON)), writeBytes(metaJSON))
+	addFile(stateName, measure.n, save)
+	addFile(sumsName, int64(len(sums)), writeBytes([]byte(sums)))
 	if err != nil {
 		return fmt.Errorf("archive: write: %w", err)
 	}
-	if err := errors.Join(files.Close(), zip.Close()); err != nil {
+	if err := errors.Join(tw.Close(), gz.Close()); err != nil {
 		return fmt.Errorf("archive: write: %w", err)
 	}
 	return nil
 }
 
-// summed computes the length and checksum of what is written to it.
-type summed struct {
+// checksumWriter computes the length and checksum of what is written to it.
+type checksumWriter struct {
 	hash hash.Hash
 	n    int64
 }
 
 // Write implements io.Writer.
-func (s *summed) Write(b []byte) (int, error) {
+func (s *checksumWriter) Write(b []byte) (int, error) {
 	s.n += int64(len(b))
 	return s.hash.Write(b)
 }
@@ -136,16 +136,16 @@ func Read(r io.Reader, maxState int64) (meta Meta, state []byte, err error) {
 // It passes the state and its size to take before it can verify them. So the
 // caller must not use the result of take until Scan has returned without an
 // error. If take returns an error, Scan stops and returns it.
-func Scan(r io.Reader, take func(state io.Reader, size int64) error) (Meta, error) {
-	f := found{sums: map[string]string{}}
-	var refused error
+func Scan(r io.Reader, consume func(state io.Reader, size int64) error) (Meta, error) {
+	f := contents{sums: map[string]string{}}
+	var consumeErr error
 	err := f.read(r, func(state io.Reader, size int64) error {
-		refused = take(state, size)
-		return refused
+		consumeErr = consume(state, size)
+		return consumeErr
 	})
 	switch {
-	case refused != nil:
-		return Meta{}, refused
+	case consumeErr != nil:
+		return Meta{}, consumeErr
 	case err != nil:
 		return Meta{}, fmt.Errorf("archive: read: %w", err)
 	}
@@ -165,22 +165,22 @@ func Scan(r io.Reader, take func(state io.Reader, size int64) error) (Meta, erro
 	return meta, nil
 }
 
-// found is the content of an archive: the small files, and the size of the
+// contents is the content of an archive: the small files, and the size of the
 // state.
-type found struct {
-	meta, list []byte            // of metaName and sumsName
-	size       int64             // of the state
-	sums       map[string]string // the line for each file in sumsName, by name
+type contents struct {
+	meta, sumsFile []byte            // of metaName and sumsName
+	size           int64             // of the state
+	sums           map[string]string // the line for each file in sumsName, by name
 }
 
 // read reads the files. Each of them must be there exactly once, and there must
 // be no others.
-func (f *found) read(r io.Reader, take func(io.Reader, int64) error) error {
-	zip, err := gzip.NewReader(r)
+func (f *contents) read(r io.Reader, consume func(io.Reader, int64) error) error {
+	gz, err := gzip.NewReader(r)
 	if err != nil {
 		return fmt.Errorf("it is no snapshot: %w", err)
 	}
-	src := tar.NewReader(zip)
+	src := tar.NewReader(gz)
 	for {
 		h, err := src.Next()
 		if err == io.EOF {
@@ -188,13 +188,13 @@ func (f *found) read(r io.Reader, take func(io.Reader, int64) error) error {
 		} else if err != nil {
 			return err
 		}
-		if err := f.file(h, src, take); err != nil {
+		if err := f.readFile(h, src, consume); err != nil {
 			return err
 		}
 	}
 	// The archive continues after the end of the tar: gzip's own checksum
 	// follows, and shows whether the file was cut off.
-	if _, err := io.Copy(io.Discard, io.LimitReader(zip, maxMeta)); err != nil {
+	if _, err := io.Copy(io.Discard, io.LimitReader(gz, maxMeta)); err != nil {
 		return err
 	}
 	for _, name := range []string{metaName, stateName, sumsName} {
@@ -205,30 +205,30 @@ func (f *found) read(r io.Reader, take func(io.Reader, int64) error) error {
 	return nil
 }
 
-// file reads one file of an archive.
-func (f *found) file(h *tar.Header, src io.Reader, take func(io.Reader, int64) error) error {
-	sum := &summed{hash: sha256.New()}
+// readFile reads one file of an archive.
+func (f *contents) readFile(h *tar.Header, src io.Reader, consume func(io.Reader, int64) error) error {
+	sum := &checksumWriter{hash: sha256.New()}
 	src = io.TeeReader(src, sum)
-	small := func(dst *[]byte, bound int64) (err error) {
-		if h.Size > bound {
-			return fmt.Errorf("it has %d bytes, at most %d are taken", h.Size, bound)
+	readSmall := func(dst *[]byte, limit int64) (err error) {
+		if h.Size > limit {
+			return fmt.Errorf("it has %d bytes, at most %d are taken", h.Size, limit)
 		}
 		*dst, err = io.ReadAll(src)
 		return err
 	}
-	_, twice := f.sums[h.Name]
+	_, duplicate := f.sums[h.Name]
 	var err error
 	switch {
 	case h.Typeflag != tar.TypeReg:
 		return fmt.Errorf("%q does not belong into a snapshot", h.Name)
-	case twice:
+	case duplicate:
 		return fmt.Errorf("%q is in it twice", h.Name)
 	case h.Name == metaName:
-		err = small(&f.meta, maxMeta)
+		err = readSmall(&f.meta, maxMeta)
 	case h.Name == sumsName:
-		err = small(&f.list, maxSums)
+		err = readSmall(&f.sumsFile, maxSums)
 	case h.Name == stateName:
-		if err = take(src, h.Size); err == nil {
+		if err = consume(src, h.Size); err == nil {
 			_, err = io.Copy(io.Discard, src) // what take has not read
 		}
 		f.size = sum.n
@@ -243,20 +243,20 @@ func (f *found) file(h *tar.Header, src io.Reader, take func(io.Reader, int64) e
 }
 
 // verify compares the checksums.
-func (f *found) verify() error {
-	left := map[string]bool{metaName: true, stateName: true}
-	for line := range strings.Lines(string(f.list)) {
+func (f *contents) verify() error {
+	unverified := map[string]bool{metaName: true, stateName: true}
+	for line := range strings.Lines(string(f.sumsFile)) {
 		_, name, ok := strings.Cut(strings.TrimSpace(line), "  ")
-		if !ok || !left[name] {
+		if !ok || !unverified[name] {
 			return fmt.Errorf("%s has the line %.100q", sumsName, line)
 		}
 		if f.sums[name] != line {
 			return fmt.Errorf("%s is damaged: its checksum is %.64s, %s says %s", name, f.sums[name], sumsName, strings.TrimSpace(line))
 		}
-		delete(left, name)
+		delete(unverified, name)
 	}
 	for _, name := range []string{metaName, stateName} {
-		if left[name] {
+		if unverified[name] {
 			return fmt.Errorf("%s has no line for %s", sumsName, name)
 		}
 	}

@@ -52,8 +52,8 @@ func newACL(c *Client) ACL {
 // ACLTable reads and writes one kind of object. A write returns the object as
 // it is stored, and the server's warnings, such as that one rule hides another.
 type ACLTable[T any] struct {
-	c         *Client
-	one, many string // its paths below aclPath
+	c                *Client
+	singular, plural string // its paths below aclPath
 }
 
 const aclPath = "/v1/acl/"
@@ -66,18 +66,18 @@ func (t ACLTable[T]) Create(ctx context.Context, v *T) (stored *T, warnings []st
 // Update replaces the object with this ID.
 func (t ACLTable[T]) Update(ctx context.Context, id string, v *T) (stored *T, warnings []string, err error) {
 	if id == "" { // the server would create one
-		return nil, nil, errors.New("update " + t.one + ": the ID is empty")
+		return nil, nil, errors.New("update " + t.singular + ": the ID is empty")
 	}
 	return t.write(ctx, "/"+id, v)
 }
 
-func (t ACLTable[T]) write(ctx context.Context, rest string, body any) (*T, []string, error) {
-	return exchange[T](ctx, t.c, "PUT", t.one+rest, body)
+func (t ACLTable[T]) write(ctx context.Context, suffix string, body any) (*T, []string, error) {
+	return aclRequest[T](ctx, t.c, "PUT", t.singular+suffix, body)
 }
 
 // Delete removes an object.
 func (t ACLTable[T]) Delete(ctx context.Context, id string) error {
-	_, _, err := exchange[bool](ctx, t.c, "DELETE", t.one+"/"+id, nil)
+	_, _, err := aclRequest[bool](ctx, t.c, "DELETE", t.singular+"/"+id, nil)
 	return err
 }
 
@@ -85,11 +85,11 @@ func (t ACLTable[T]) Delete(ctx context.Context, id string) error {
 // the error; for a token, the status is 403 instead.
 func (t ACLTable[T]) Get(ctx context.Context, id string, o QueryOptions) (*T, QueryMeta, error) {
 	v := new(T)
-	h, err := t.c.get(ctx, aclPath+t.one+"/"+id, o.values(), v)
+	h, err := t.c.get(ctx, aclPath+t.singular+"/"+id, o.values(), v)
 	if err != nil {
 		v = nil
 	}
-	return v, metaOf(h), err
+	return v, parseQueryMeta(h), err
 }
 
 // Named is Get for the name of a policy or a role.
@@ -99,38 +99,38 @@ func (t ACLTable[T]) Named(ctx context.Context, name string, o QueryOptions) (*T
 
 // List returns the objects. only may have parameters of the endpoint, such as
 // "policy" for tokens. Policies come without Rules, auth methods without Config.
-func (t ACLTable[T]) List(ctx context.Context, only url.Values, o QueryOptions) (list []T, meta QueryMeta, err error) {
+func (t ACLTable[T]) List(ctx context.Context, params url.Values, o QueryOptions) (list []T, meta QueryMeta, err error) {
 	query := o.values()
-	maps.Copy(query, only)
-	h, err := t.c.get(ctx, aclPath+t.many, query, &list)
-	return list, metaOf(h), err
+	maps.Copy(query, params)
+	h, err := t.c.get(ctx, aclPath+t.plural, query, &list)
+	return list, parseQueryMeta(h), err
 }
 
-// exchange sends body to a path below aclPath, and returns the answer.
-func exchange[T any](ctx context.Context, c *Client, method, path string, body any) (*T, []string, error) {
-	answer := new(T)
-	h, err := c.send(ctx, method, aclPath+path, nil, body, answer)
+// aclRequest sends body to a path below aclPath, and returns the answer.
+func aclRequest[T any](ctx context.Context, c *Client, method, path string, body any) (*T, []string, error) {
+	result := new(T)
+	h, err := c.send(ctx, method, aclPath+path, nil, body, result)
 	if err != nil {
 		return nil, nil, err
 	}
-	return answer, warningsOf(h), nil
+	return result, parseWarnings(h), nil
 }
 
-// warningsOf returns the texts of headers such as `Warning: 299 praetor "text"`.
-func warningsOf(h http.Header) (texts []string) {
+// parseWarnings returns the texts of headers such as `Warning: 299 praetor "text"`.
+func parseWarnings(h http.Header) (warnings []string) {
 	for _, w := range h.Values("Warning") {
 		if text, err := strconv.Unquote(strings.TrimPrefix(w, "299 praetor ")); err == nil {
 			w = text
 		}
-		texts = append(texts, w)
+		warnings = append(warnings, w)
 	}
-	return texts
+	return warnings
 }
 
 // Bootstrap creates the first management token. It works once. If secret is "",
 // the server chooses one.
 func (a ACL) Bootstrap(ctx context.Context, secret string) (*Token, error) {
-	t, _, err := exchange[Token](ctx, a.c, "PUT", "bootstrap", struct{ BootstrapSecret string }{secret})
+	t, _, err := aclRequest[Token](ctx, a.c, "PUT", "bootstrap", struct{ BootstrapSecret string }{secret})
 	return t, err
 }
 
@@ -167,7 +167,7 @@ func (a ACL) ExpandToken(ctx context.Context, accessor string, o QueryOptions) (
 	query := o.values()
 	query.Set("expanded", "true")
 	h, err := a.c.get(ctx, aclPath+"token/"+accessor, query, &t)
-	return t, metaOf(h), err
+	return t, parseQueryMeta(h), err
 }
 
 // Templates returns the templates for policies, by name.
@@ -178,19 +178,19 @@ func (a ACL) Templates(ctx context.Context) (all map[string]PolicyTemplate, err 
 
 // Preview returns the policy that a template makes of the variables.
 func (a ACL) Preview(ctx context.Context, template string, v TemplateVariables) (*Policy, error) {
-	p, _, err := exchange[Policy](ctx, a.c, "POST", "templated-policy/preview/"+template, v)
+	p, _, err := aclRequest[Policy](ctx, a.c, "POST", "templated-policy/preview/"+template, v)
 	return p, err
 }
 
 // Login exchanges a bearer token, such as a JWT, for a token. meta goes into its description.
 func (a ACL) Login(ctx context.Context, method, bearer string, meta map[string]string) (*Token, error) {
-	t, _, err := exchange[Token](ctx, a.c, "POST", "login", map[string]any{"AuthMethod": method, "BearerToken": bearer, "Meta": meta})
+	t, _, err := aclRequest[Token](ctx, a.c, "POST", "login", map[string]any{"AuthMethod": method, "BearerToken": bearer, "Meta": meta})
 	return t, err
 }
 
 // Logout deletes the client's own token, which must come from Login.
 func (a ACL) Logout(ctx context.Context) error {
-	_, _, err := exchange[bool](ctx, a.c, "POST", "logout", nil)
+	_, _, err := aclRequest[bool](ctx, a.c, "POST", "logout", nil)
 	return err
 }
 
@@ -198,7 +198,7 @@ func (a ACL) Logout(ctx context.Context) error {
 // or "dns". An empty secret clears it.
 func (a ACL) SetAgentToken(ctx context.Context, purpose, secret string) (warnings []string, err error) {
 	h, err := a.c.send(ctx, "PUT", "/v1/agent/token/"+purpose, nil, struct{ Token string }{secret}, nil)
-	return warningsOf(h), err
+	return parseWarnings(h), err
 }
 
 // Question asks what a token may do. All fields are optional.

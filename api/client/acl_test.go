@@ -11,7 +11,7 @@ import (
 	"praetor/api/client"
 )
 
-func TestTheTokenFileBeatsTheVariable(t *testing.T) {
+func TestTokenFileOverridesTokenVariable(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("filed\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -22,8 +22,8 @@ func TestTheTokenFileBeatsTheVariable(t *testing.T) {
 		fmt.Fprintf(w, `{"SourceDatacenter": "%s %s"}`, r.URL.Path, r.Header.Get("X-Consul-Token"))
 	}))
 	defer agent.Close()
-	for given, want := range map[string]string{"": "filed", "own": "own"} {
-		c, err := client.New(client.Config{Address: agent.URL, Token: given})
+	for token, want := range map[string]string{"": "filed", "own": "own"} {
+		c, err := client.New(client.Config{Address: agent.URL, Token: token})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,7 @@ func TestTheTokenFileBeatsTheVariable(t *testing.T) {
 	}
 }
 
-func TestAnEmptyTokenSourceIsAnError(t *testing.T) {
+func TestEmptyTokenSourceIsError(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("\n"), 0o600); err != nil {
 		t.Fatal(err)

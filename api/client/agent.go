@@ -42,7 +42,7 @@ func (k Agent) Members(ctx context.Context, wan bool, filter string) (list []api
 
 // Join makes the agent join the pool of the agent at addr.
 func (k Agent) Join(ctx context.Context, addr string, wan bool) error {
-	return k.c.put(ctx, "/v1/agent/join/"+addr, switches("wan", wan), nil)
+	return k.c.put(ctx, "/v1/agent/join/"+addr, flagQuery("wan", wan), nil)
 }
 
 // Leave makes the agent leave its pool and stop.
@@ -59,7 +59,7 @@ func (k Agent) LeaveWAN(ctx context.Context) error {
 // alive stays, and the error says so.
 func (k Agent) ForceLeave(ctx context.Context, node string, prune bool) error {
 	path := "/v1/agent/force-leave/" + node
-	_, header, err := k.c.do(ctx, request{method: "PUT", path: path, query: switches("prune", prune)})
+	_, header, err := k.c.do(ctx, request{method: "PUT", path: path, query: flagQuery("prune", prune)})
 	if err == nil && strings.Contains(header.Get("Warning"), apitypes.ErrAlive.Error()) {
 		return fmt.Errorf("PUT %s: %w", path, apitypes.ErrAlive)
 	}
@@ -73,7 +73,7 @@ func (k Agent) Reload(ctx context.Context) error { return k.c.put(ctx, "/v1/agen
 // that need a restart.
 func (k Agent) ReloadAndReport(ctx context.Context) (warnings []string, err error) {
 	_, header, err := k.c.do(ctx, request{method: "PUT", path: "/v1/agent/reload"})
-	return warningsOf(header), err
+	return parseWarnings(header), err
 }
 
 // Services returns the agent's services by ID.
@@ -143,7 +143,7 @@ func (k Agent) Maintenance(ctx context.Context, service string, on bool, reason 
 // is no error.
 func (k Agent) Monitor(ctx context.Context, level string, json bool, w io.Writer) error {
 	const path = "/v1/agent/monitor"
-	query := switches("logjson", json)
+	query := flagQuery("logjson", json)
 	if query == nil {
 		query = url.Values{}
 	}
@@ -153,7 +153,7 @@ func (k Agent) Monitor(ctx context.Context, level string, json bool, w io.Writer
 		return err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return failure("GET", path, resp)
+		return readError("GET", path, resp)
 	}
 	defer resp.Body.Close()
 	if _, err := io.Copy(w, resp.Body); err != nil {
@@ -162,8 +162,8 @@ func (k Agent) Monitor(ctx context.Context, level string, json bool, w io.Writer
 	return nil
 }
 
-// switches returns the query with a flag if it is on.
-func switches(name string, on bool) url.Values {
+// flagQuery returns the query with a flag if it is on.
+func flagQuery(name string, on bool) url.Values {
 	if !on {
 		return nil
 	}

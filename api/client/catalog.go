@@ -12,12 +12,12 @@ type Catalog struct{ c *Client }
 // Register writes a node into the catalog, together with a service and checks.
 // For services on a node with an agent, use Agent.RegisterService.
 func (k Catalog) Register(ctx context.Context, r apitypes.CatalogRegistration) error {
-	return k.c.confirm(ctx, "/v1/catalog/register", r)
+	return k.c.putConfirmed(ctx, "/v1/catalog/register", r)
 }
 
 // Deregister removes a check, a service or a node from the catalog.
 func (k Catalog) Deregister(ctx context.Context, d apitypes.CatalogDeregistration) error {
-	return k.c.confirm(ctx, "/v1/catalog/deregister", d)
+	return k.c.putConfirmed(ctx, "/v1/catalog/deregister", d)
 }
 
 // Datacenters returns the names of all known datacenters.
@@ -29,13 +29,13 @@ func (k Catalog) Datacenters(ctx context.Context) (list []string, err error) {
 // Nodes returns all nodes, sorted by name.
 func (k Catalog) Nodes(ctx context.Context, o QueryOptions) (list []apitypes.Node, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, "/v1/catalog/nodes", o.values(), &list)
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }
 
 // Services returns the names of all services with the tags of their instances.
 func (k Catalog) Services(ctx context.Context, o QueryOptions) (tags map[string][]string, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, "/v1/catalog/services", o.values(), &tags)
-	return tags, metaOf(h), err
+	return tags, parseQueryMeta(h), err
 }
 
 // Service returns the instances of a service that have the tag, healthy or not.
@@ -46,11 +46,11 @@ func (k Catalog) Service(ctx context.Context, name, tag string, o QueryOptions) 
 		v.Set("tag", tag)
 	}
 	h, err := k.c.get(ctx, "/v1/catalog/service/"+name, v, &list)
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }
 
 // Node returns a node and its services by ID, or nil if there is no such node.
 func (k Catalog) Node(ctx context.Context, name string, o QueryOptions) (node *apitypes.NodeServices, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, "/v1/catalog/node/"+name, o.values(), &node)
-	return node, metaOf(h), err
+	return node, parseQueryMeta(h), err
 }

@@ -24,8 +24,8 @@ import (
 // DefaultAddress is where an agent serves HTTP by default.
 const DefaultAddress = "127.0.0.1:8500"
 
-// maxAnswer limits the length of one answer, in bytes.
-const maxAnswer = 1 << 30
+// maxResponseSize limits the length of one answer, in bytes.
+const maxResponseSize = 1 << 30
 
 // Config describes how to reach an agent. The zero value reaches the local one.
 type Config struct {
@@ -85,19 +85,19 @@ func New(cfg Config) (*Client, error) {
 	default:
 		c.http = http.DefaultClient
 	}
-	c.http = sameMethod(c.http)
+	c.http = withSafeRedirects(c.http)
 	c.Query, c.ACL = Query{c}, newACL(c)
 	c.KV, c.Catalog, c.Health, c.Agent, c.Status = KV{c}, Catalog{c}, Health{c}, Agent{c}, Status{c}
 	c.Event, c.Session, c.Operator, c.Snapshot, c.Coordinate = Event{c}, Session{c}, Operator{c}, Snapshot{c}, Coordinate{c}
 	return c, nil
 }
 
-// sameMethod returns a copy of h that does not follow a redirect if it would
+// withSafeRedirects returns a copy of h that does not follow a redirect if it would
 // turn another request into a GET. A proxy that redirects http to https would
 // answer such a GET with 200, although nothing was done.
-func sameMethod(h *http.Client) *http.Client {
-	own := *h
-	own.CheckRedirect = func(r *http.Request, via []*http.Request) error {
+func withSafeRedirects(h *http.Client) *http.Client {
+	clone := *h
+	clone.CheckRedirect = func(r *http.Request, via []*http.Request) error {
 		switch {
 		case r.Method != via[0].Method:
 			return http.ErrUseLastResponse
@@ -108,7 +108,7 @@ func sameMethod(h *http.Client) *http.Client {
 		}
 		return nil
 	}
-	return &own
+	return &clone
 }
 
 // Address returns the agent's address, "host:port", or "unix" for a socket.
@@ -224,12 +224,12 @@ func (c *Client) do(ctx context.Context, req request) ([]byte, http.Header, erro
 		return nil, nil, err
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize+1))
 	switch {
 	case err != nil:
 		return nil, nil, fmt.Errorf("%s %s: read the answer: %w", req.method, req.path, err)
-	case len(b) > maxAnswer:
-		return nil, nil, fmt.Errorf("%s %s: the answer is longer than %d bytes", req.method, req.path, maxAnswer)
+	case len(b) > maxResponseSize:
+		return nil, nil, fmt.Errorf("%s %s: the answer is longer than %d bytes", req.method, req.path, maxResponseSize)
 	case resp.StatusCode != http.StatusOK:
 		return nil, resp.Header, newError(req.method, req.path, resp, b)
 	case req.method != "GET" && len(b) > 0 && !json.Valid(b): // the answer to a GET is decoded anyway
@@ -241,15 +241,15 @@ func (c *Client) do(ctx context.Context, req request) ([]byte, http.Header, erro
 // newError returns the *Error for an answer whose status is not 200.
 func newError(method, path string, resp *http.Response, body []byte) *Error {
 	e := &Error{method, path, resp.StatusCode, strings.TrimSpace(string(body))}
-	if to := resp.Header.Get("Location"); to != "" {
-		e.Message = "nothing was done, as what answers here sends requests on to " + to + ": use that address"
+	if location := resp.Header.Get("Location"); location != "" {
+		e.Message = "nothing was done, as what answers here sends requests on to " + location + ": use that address"
 	}
 	return e
 }
 
-// failure returns the *Error for an answer whose status is not 200. It reads
+// readError returns the *Error for an answer whose status is not 200. It reads
 // and closes the answer's body.
-func failure(method, path string, resp *http.Response) *Error {
+func readError(method, path string, resp *http.Response) *Error {
 	defer resp.Body.Close()
 	b, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
 	return newError(method, path, resp, b)
@@ -274,12 +274,12 @@ func (c *Client) put(ctx context.Context, path string, query url.Values, v any) 
 	return err
 }
 
-// confirm is put for requests whose answer must have a body. An empty answer is
+// putConfirmed is put for requests whose answer must have a body. An empty answer is
 // an error there: agents of the first release sent one when they could not
 // finish a request.
-func (c *Client) confirm(ctx context.Context, path string, v any) error {
-	var said json.RawMessage
-	_, err := c.send(ctx, "PUT", path, nil, v, &said)
+func (c *Client) putConfirmed(ctx context.Context, path string, v any) error {
+	var resp json.RawMessage
+	_, err := c.send(ctx, "PUT", path, nil, v, &resp)
 	return err
 }
 

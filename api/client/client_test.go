@@ -18,8 +18,8 @@ import (
 	"praetor/kv"
 )
 
-// connect returns a client of the real handlers over a store and an agent.
-func connect(t *testing.T) (*client.Client, *apitest.Store, *apitest.Agent) {
+// newTestClient returns a client of the real handlers over a store and an agent.
+func newTestClient(t *testing.T) (*client.Client, *apitest.Store, *apitest.Agent) {
 	t.Helper()
 	store, agent := apitest.NewStore(), &apitest.Agent{}
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: store, Agent: agent}))
@@ -31,86 +31,86 @@ func connect(t *testing.T) (*client.Client, *apitest.Store, *apitest.Agent) {
 	return c, store, agent
 }
 
-// equal fails the test unless got is want and there is no error.
-func equal(t *testing.T, what string, got, want any, err error) {
+// assertEqual fails the test unless got is want and there is no error.
+func assertEqual(t *testing.T, label string, got, want any, err error) {
 	t.Helper()
 	if err != nil {
-		t.Fatalf("%s: %v", what, err)
+		t.Fatalf("%s: %v", label, err)
 	}
 	if d := cmp.Diff(want, got); d != "" {
-		t.Fatalf("%s (-want +got):\n%s", what, d)
+		t.Fatalf("%s (-want +got):\n%s", label, d)
 	}
 }
 
 // A key is text of any kind, also what means something in a URL.
-var keys = []string{"a", "a/b", "a//b", "a?b=c&d", "a#b", "a%2Fb", "a b+c", "ünïcödé", "a:b", "/a", "a/", "~!@$&'()*,;=[]"}
+var specialKeys = []string{"a", "a/b", "a//b", "a?b=c&d", "a#b", "a%2Fb", "a b+c", "ünïcödé", "a:b", "/a", "a/", "~!@$&'()*,;=[]"}
 
-func TestKeysAndValuesArriveUnchanged(t *testing.T) {
-	c, _, _ := connect(t)
+func TestKeysAndValuesRoundTrip(t *testing.T) {
+	c, _, _ := newTestClient(t)
 	ctx := t.Context()
-	for i, key := range keys {
+	for i, key := range specialKeys {
 		value := []byte{0, 255, byte(i), '\n'}
 		if err := c.KV.Put(ctx, key, value, uint64(i)<<60); err != nil {
 			t.Fatal(err)
 		}
 		e, meta, err := c.KV.Get(ctx, key, client.QueryOptions{Consistency: client.Consistent})
 		index := uint64(11 + i)
-		equal(t, key, e, &kv.Entry{Key: key, Value: value, Flags: uint64(i) << 60, CreateIndex: index, ModifyIndex: index}, err)
-		equal(t, key, meta, client.QueryMeta{Index: index, KnownLeader: true, Consistency: "consistent"}, nil)
+		assertEqual(t, key, e, &kv.Entry{Key: key, Value: value, Flags: uint64(i) << 60, CreateIndex: index, ModifyIndex: index}, err)
+		assertEqual(t, key, meta, client.QueryMeta{Index: index, KnownLeader: true, Consistency: "consistent"}, nil)
 		list, _, err := c.KV.List(ctx, key, client.QueryOptions{})
 		if err != nil || len(list) == 0 || list[0].Key != key {
 			t.Errorf("list %q: %v, %v", key, list, err)
 		}
 	}
-	for _, key := range keys {
+	for _, key := range specialKeys {
 		if err := c.KV.Delete(ctx, key); err != nil {
 			t.Fatal(err)
 		}
 	}
 	names, _, err := c.KV.Keys(ctx, "", "", client.QueryOptions{})
-	equal(t, "all keys", names, []string{}, err)
+	assertEqual(t, "all keys", names, []string{}, err)
 }
 
-func TestAnEmptyPrefixDeletesNothing(t *testing.T) {
-	c, store, _ := connect(t)
+func TestDeleteTreeRejectsEmptyPrefix(t *testing.T) {
+	c, store, _ := newTestClient(t)
 	store.Put("a", "x")
 	if err := c.KV.DeleteTree(t.Context(), ""); err == nil {
 		t.Error("delete keys with an empty prefix: no error")
 	}
 	names, _, err := c.KV.Keys(t.Context(), "", "", client.QueryOptions{})
-	equal(t, "keys", names, []string{"a"}, err)
+	assertEqual(t, "keys", names, []string{"a"}, err)
 	err = c.KV.DeleteAll(t.Context())
 	names, _, _ = c.KV.Keys(t.Context(), "", "", client.QueryOptions{})
-	equal(t, "keys after all are deleted", names, []string{}, err)
+	assertEqual(t, "keys after all are deleted", names, []string{}, err)
 }
 
-func TestMissingKeyIsNoError(t *testing.T) {
-	c, store, _ := connect(t)
+func TestMissingKeyIsNotAnError(t *testing.T) {
+	c, store, _ := newTestClient(t)
 	store.Put("b", "x")
 	e, meta, err := c.KV.Get(t.Context(), "a", client.QueryOptions{Consistency: client.Stale})
-	equal(t, "get", e, (*kv.Entry)(nil), err)
-	equal(t, "meta", meta, client.QueryMeta{Index: 1, KnownLeader: true, Consistency: "stale"}, nil)
+	assertEqual(t, "get", e, (*kv.Entry)(nil), err)
+	assertEqual(t, "meta", meta, client.QueryMeta{Index: 1, KnownLeader: true, Consistency: "stale"}, nil)
 	list, _, err := c.KV.List(t.Context(), "a", client.QueryOptions{})
-	equal(t, "list", list, []kv.Entry(nil), err)
+	assertEqual(t, "list", list, []kv.Entry(nil), err)
 }
 
 func TestCASReportsWhetherItWrote(t *testing.T) {
-	c, _, _ := connect(t)
+	c, _, _ := newTestClient(t)
 	ctx := t.Context()
 	ok, err := c.KV.CAS(ctx, kv.Entry{Key: "a", Value: []byte("1")}) // index 11
-	equal(t, "create", ok, true, err)
+	assertEqual(t, "create", ok, true, err)
 	ok, err = c.KV.CAS(ctx, kv.Entry{Key: "a", Value: []byte("2")})
-	equal(t, "create again", ok, false, err)
+	assertEqual(t, "create again", ok, false, err)
 	ok, err = c.KV.CAS(ctx, kv.Entry{Key: "a", Value: []byte("3"), ModifyIndex: 11})
-	equal(t, "update", ok, true, err)
+	assertEqual(t, "update", ok, true, err)
 	ok, err = c.KV.DeleteCAS(ctx, "a", 11)
-	equal(t, "delete the old", ok, false, err)
+	assertEqual(t, "delete the old", ok, false, err)
 	ok, err = c.KV.DeleteCAS(ctx, "a", 13)
-	equal(t, "delete", ok, true, err)
+	assertEqual(t, "delete", ok, true, err)
 }
 
 func TestBlockingQueryReturnsChange(t *testing.T) {
-	c, store, _ := connect(t)
+	c, store, _ := newTestClient(t)
 	store.Put("a", "old")
 	store.Put("dir/a", "x")
 	if err := c.KV.DeleteTree(t.Context(), "dir/"); err != nil {
@@ -122,15 +122,15 @@ func TestBlockingQueryReturnsChange(t *testing.T) {
 	}
 	go store.Put("a", "new") // before or after the read: it returns either way
 	e, meta, err := c.KV.Get(t.Context(), "a", client.QueryOptions{Index: meta.Index, Wait: time.Minute})
-	equal(t, "value", string(e.Value), "new", err)
-	equal(t, "index", meta.Index, uint64(14), nil)
+	assertEqual(t, "value", string(e.Value), "new", err)
+	assertEqual(t, "index", meta.Index, uint64(14), nil)
 	// What does not change is answered after the wait.
 	_, again, err := c.KV.Get(t.Context(), "a", client.QueryOptions{Index: meta.Index, Wait: time.Millisecond})
-	equal(t, "unchanged", again.Index, meta.Index, err)
+	assertEqual(t, "unchanged", again.Index, meta.Index, err)
 }
 
 func TestCatalogAndHealth(t *testing.T) {
-	c, _, _ := connect(t)
+	c, _, _ := newTestClient(t)
 	ctx, o := t.Context(), client.QueryOptions{}
 	err := c.Catalog.Register(ctx, api.CatalogRegistration{Node: "n1", Address: "10.0.0.1",
 		Service: &api.CatalogServiceBody{Service: "web", Tags: []string{"v1"}, Port: 80},
@@ -139,44 +139,44 @@ func TestCatalogAndHealth(t *testing.T) {
 		t.Fatal(err)
 	}
 	dcs, err := c.Catalog.Datacenters(ctx)
-	equal(t, "datacenters", dcs, []string{"dc1"}, err)
+	assertEqual(t, "datacenters", dcs, []string{"dc1"}, err)
 	services, meta, err := c.Catalog.Services(ctx, o)
-	equal(t, "services", services, map[string][]string{"web": {"v1"}}, err)
-	equal(t, "index", meta.Index, uint64(11), nil)
+	assertEqual(t, "services", services, map[string][]string{"web": {"v1"}}, err)
+	assertEqual(t, "index", meta.Index, uint64(11), nil)
 	nodes, _, err := c.Catalog.Nodes(ctx, o)
-	equal(t, "nodes", len(nodes), 1, err)
+	assertEqual(t, "nodes", len(nodes), 1, err)
 	instances, _, err := c.Catalog.Service(ctx, "web", "v1", o)
-	equal(t, "instances", len(instances), 1, err)
-	equal(t, "weights", instances[0].ServiceWeights.Passing, 1, nil)
+	assertEqual(t, "instances", len(instances), 1, err)
+	assertEqual(t, "weights", instances[0].ServiceWeights.Passing, 1, nil)
 	instances, _, err = c.Catalog.Service(ctx, "web", "v2", o)
-	equal(t, "instances with another tag", len(instances), 0, err)
+	assertEqual(t, "instances with another tag", len(instances), 0, err)
 	node, _, err := c.Catalog.Node(ctx, "n1", o)
-	equal(t, "port", node.Services["web"].Port, 80, err)
+	assertEqual(t, "port", node.Services["web"].Port, 80, err)
 	node, _, err = c.Catalog.Node(ctx, "nobody", o)
-	equal(t, "no node", node, (*api.NodeServices)(nil), err)
+	assertEqual(t, "no node", node, (*api.NodeServices)(nil), err)
 
 	entries, _, err := c.Health.Service(ctx, "web", "", false, o)
-	equal(t, "entries", entries[0].Checks[0].Status, "warning", err)
+	assertEqual(t, "entries", entries[0].Checks[0].Status, "warning", err)
 	entries, _, err = c.Health.Service(ctx, "web", "", true, o)
-	equal(t, "passing entries", len(entries), 0, err)
-	for what, list := range map[string]func() ([]api.Check, client.QueryMeta, error){
+	assertEqual(t, "passing entries", len(entries), 0, err)
+	for name, list := range map[string]func() ([]api.Check, client.QueryMeta, error){
 		"node":   func() ([]api.Check, client.QueryMeta, error) { return c.Health.Node(ctx, "n1", o) },
 		"checks": func() ([]api.Check, client.QueryMeta, error) { return c.Health.Checks(ctx, "web", o) },
 		"state":  func() ([]api.Check, client.QueryMeta, error) { return c.Health.State(ctx, "warning", o) },
 	} {
 		checks, _, err := list()
-		equal(t, what, len(checks), 1, err)
+		assertEqual(t, name, len(checks), 1, err)
 	}
 	if err := c.Catalog.Deregister(ctx, api.CatalogDeregistration{Node: "n1"}); err != nil {
 		t.Fatal(err)
 	}
 	nodes, _, err = c.Catalog.Nodes(ctx, o)
-	equal(t, "nodes after", len(nodes), 0, err)
+	assertEqual(t, "nodes after", len(nodes), 0, err)
 }
 
 // What a client sends is what the agent is asked for.
-func TestAgentReceivesWhatCallerAsksFor(t *testing.T) {
-	c, _, agent := connect(t)
+func TestAgentMethodsPassArgumentsThrough(t *testing.T) {
+	c, _, agent := newTestClient(t)
 	ctx := t.Context()
 	minute := api.Duration(time.Minute)
 	for _, err := range []error{
@@ -209,32 +209,32 @@ func TestAgentReceivesWhatCallerAsksFor(t *testing.T) {
 		`deregister service web`,
 		`leave`,
 	}
-	equal(t, "calls", agent.Took(), want, nil)
+	assertEqual(t, "calls", agent.Took(), want, nil)
 	self, err := c.Agent.Self(ctx)
-	equal(t, "self", self.Config.NodeName, "n1", err)
+	assertEqual(t, "self", self.Config.NodeName, "n1", err)
 	members, err := c.Agent.Members(ctx, false, "")
-	equal(t, "status", members[1].Status.String(), "failed", err)
+	assertEqual(t, "status", members[1].Status.String(), "failed", err)
 	members, err = c.Agent.Members(ctx, false, "Name == web1")
-	equal(t, "members that meet the filter", len(members), 1, err)
+	assertEqual(t, "members that meet the filter", len(members), 1, err)
 	services, err := c.Agent.Services(ctx)
-	equal(t, "services", len(services), 0, err)
+	assertEqual(t, "services", len(services), 0, err)
 	checks, err := c.Agent.Checks(ctx)
-	equal(t, "checks", checks["mem"].Status, "critical", err)
+	assertEqual(t, "checks", checks["mem"].Status, "critical", err)
 	leader, err := c.Status.Leader(ctx)
-	equal(t, "leader", leader, "10.0.0.1:8300", err)
+	assertEqual(t, "leader", leader, "10.0.0.1:8300", err)
 	peers, err := c.Status.Peers(ctx)
-	equal(t, "peers", len(peers), 3, err)
+	assertEqual(t, "peers", len(peers), 3, err)
 }
 
-func TestErrorHasStatusAndText(t *testing.T) {
-	c, store, _ := connect(t)
+func TestErrorHasStatusAndMessage(t *testing.T) {
+	c, store, _ := newTestClient(t)
 	store.Fail = state.ErrNoLeader
 	_, _, err := c.KV.Get(t.Context(), "a", client.QueryOptions{})
 	var e *client.Error
 	if !errors.As(err, &e) || e.Status != http.StatusInternalServerError || e.Message != "No cluster leader" {
 		t.Fatalf("got %v", err)
 	}
-	equal(t, "text", err.Error(), "GET /v1/kv/a: 500 No cluster leader", nil)
+	assertEqual(t, "text", err.Error(), "GET /v1/kv/a: 500 No cluster leader", nil)
 	if err := c.Agent.DeregisterService(t.Context(), "nothing"); !client.IsMissing(err) {
 		t.Errorf("got %v, want an answer of 404", err)
 	}
@@ -245,7 +245,7 @@ func TestErrorHasStatusAndText(t *testing.T) {
 }
 
 // An answer that is not an agent's is an error, not a value.
-func TestMalformedAnswersAreErrors(t *testing.T) {
+func TestMalformedResponsesAreErrors(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte("<html>"))
 	}))
@@ -262,8 +262,8 @@ func TestMalformedAnswersAreErrors(t *testing.T) {
 	}
 }
 
-func TestCallEndsWithItsContext(t *testing.T) {
-	c, _, _ := connect(t)
+func TestCallHonorsCanceledContext(t *testing.T) {
+	c, _, _ := newTestClient(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := c.Status.Leader(ctx); !errors.Is(err, context.Canceled) {

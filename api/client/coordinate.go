@@ -30,6 +30,6 @@ func (o Coordinate) Node(ctx context.Context, node string) (list []apitypes.Coor
 }
 
 // Update sets the coordinate of a node that has no agent.
-func (o Coordinate) Update(ctx context.Context, at apitypes.Coordinate) error {
-	return o.c.put(ctx, "/v1/coordinate/update", nil, at)
+func (o Coordinate) Update(ctx context.Context, coord apitypes.Coordinate) error {
+	return o.c.put(ctx, "/v1/coordinate/update", nil, coord)
 }

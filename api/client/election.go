@@ -24,21 +24,21 @@ func (c *Client) Campaign(ctx context.Context, key string, o LockOptions, lead f
 		if err != nil {
 			return err
 		}
-		leading, cancel := context.WithCancel(l.ctx)
+		leadCtx, cancel := context.WithCancel(l.ctx)
 		stop := context.AfterFunc(ctx, cancel)
-		err = lead(leading, l.Fence)
+		err = lead(leadCtx, l.Fence)
 		stop()
 		cancel()
 		var lost *LostError
-		unlock, done := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
-		uerr := l.Unlock(unlock)
-		done()
+		unlockCtx, cancelUnlock := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
+		unlockErr := l.Unlock(unlockCtx)
+		cancelUnlock()
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
-		case !errors.As(uerr, &lost):
+		case !errors.As(unlockErr, &lost):
 			return err
 		}
-		o.patient = true // the lock is often lost because the agent is unreachable
+		o.retryUnreachable = true // the lock is often lost because the agent is unreachable
 	}
 }

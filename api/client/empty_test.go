@@ -10,10 +10,10 @@ import (
 )
 
 // A request with an empty name would delete or replace another thing, or all of them.
-func TestEmptyNameIsRefused(t *testing.T) {
-	c, store, agent := connect(t)
+func TestEmptyNameIsRejected(t *testing.T) {
+	c, store, agent := newTestClient(t)
 	store.Put("a", "x")
-	index := store.View().Shown()
+	index := store.View().ClientIndex()
 	for name, do := range map[string]func(context.Context) error{
 		"KV.Put":           func(ctx context.Context) error { return c.KV.Put(ctx, "", nil, 0) },
 		"KV.CAS":           func(ctx context.Context) error { _, err := c.KV.CAS(ctx, kv.Entry{}); return err },
@@ -36,10 +36,10 @@ func TestEmptyNameIsRefused(t *testing.T) {
 			t.Errorf("%s of an empty name: no error", name)
 		}
 	}
-	if now := store.View().Shown(); now != index {
-		t.Errorf("index %d, before %d", now, index)
+	if got := store.View().ClientIndex(); got != index {
+		t.Errorf("index %d, before %d", got, index)
 	}
-	if did := append(agent.Took(), store.Took()...); len(did) > 0 {
-		t.Errorf("the agent was asked for %q", did)
+	if calls := append(agent.Took(), store.Took()...); len(calls) > 0 {
+		t.Errorf("the agent was asked for %q", calls)
 	}
 }

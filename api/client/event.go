@@ -42,5 +42,5 @@ func (k Event) List(ctx context.Context, name string, o QueryOptions) (list []ap
 		v.Set("name", name)
 	}
 	h, err := k.c.get(ctx, "/v1/event/list", v, &list)
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }

@@ -11,8 +11,8 @@ import (
 	"praetor/kv"
 )
 
-// agent is a client of an agent with the node n1.
-func agent() (c *client.Client, stop func()) {
+// startAgent is a client of an agent with the node n1.
+func startAgent() (c *client.Client, stop func()) {
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 	c, err := client.New(client.Config{Address: srv.URL})
 	if err == nil {
@@ -27,7 +27,7 @@ func agent() (c *client.Client, stop func()) {
 // A job that must not run twice at once runs under a lock, and stops when the
 // lock may be lost.
 func ExampleClient_Lock() {
-	c, stop := agent()
+	c, stop := startAgent()
 	defer stop()
 	ctx := context.Background()
 	// Without a check of the node: the agent of the example has none.
@@ -50,7 +50,7 @@ func ExampleClient_Lock() {
 
 // One of the candidates leads, until it is done or may have lost the lock.
 func ExampleClient_Campaign() {
-	c, stop := agent()
+	c, stop := startAgent()
 	defer stop()
 	o := client.LockOptions{Value: []byte("10.0.0.1:80"), LockDelay: client.NoLockDelay}
 	err := c.Campaign(context.Background(), "mailer/leader", o, func(ctx context.Context, fence uint64) error {
@@ -66,7 +66,7 @@ func ExampleClient_Campaign() {
 
 // A watch gives what there is, and then what there is after every change.
 func ExampleWatch() {
-	c, stop := agent()
+	c, stop := startAgent()
 	defer stop()
 	ctx := context.Background()
 	read := func(ctx context.Context, o client.QueryOptions) (*kv.Entry, client.QueryMeta, error) {

@@ -19,96 +19,96 @@ import (
 	"praetor/kv"
 )
 
-// fake is keys, locks and sessions as an agent serves them, in a few lines and on
+// fakeAgent is keys, locks and sessions as an agent serves them, in a few lines and on
 // the test's virtual clock. It does the worst that is allowed: a session ends as
 // soon as its TTL is over.
-type fake struct {
-	mu       sync.Mutex
-	index    uint64
-	keys     map[string]kv.Entry
-	sessions map[string]*session
-	shut     map[string]time.Time // until when a key's lock-delay runs
-	changed  chan struct{}        // closed and replaced at every change
+type fakeAgent struct {
+	mu         sync.Mutex
+	index      uint64
+	keys       map[string]kv.Entry
+	sessions   map[string]*session
+	delayUntil map[string]time.Time // until when a key's lock-delay runs
+	changed    chan struct{}        // closed and replaced at every change
 }
 
 type session struct {
 	ttl, delay time.Duration
 	behavior   string
 	checks     []string
-	over       *time.Timer
+	expiry     *time.Timer
 }
 
-func newFake() *fake {
-	return &fake{index: 100, keys: map[string]kv.Entry{}, sessions: map[string]*session{}, shut: map[string]time.Time{}, changed: make(chan struct{})}
+func newFakeAgent() *fakeAgent {
+	return &fakeAgent{index: 100, keys: map[string]kv.Entry{}, sessions: map[string]*session{}, delayUntil: map[string]time.Time{}, changed: make(chan struct{})}
 }
 
 // fault is what becomes of a request.
 type fault int
 
 const (
-	none      fault = iota
-	unreached       // refused before it reaches the agent
-	lost            // done, but nobody hears the answer
-	failing         // 500
-	silent          // nothing comes back, ever
-	slow            // done, and the answer takes slowness to come back
+	noFault       fault = iota
+	dropRequest         // refused before it reaches the agent
+	dropResponse        // done, but nobody hears the answer
+	serverError         // 500
+	hang                // nothing comes back, ever
+	delayResponse       // done, and the answer takes slowness to come back
 )
 
-const slowness = 3 * time.Second
+const responseDelay = 3 * time.Second
 
 var errBroken = errors.New("connection broken")
 
 // link is one client's way to the agent. meet decides what becomes of a request.
 type link struct {
-	*fake
-	guard sync.Mutex
-	meet  func(*http.Request) fault // guarded by guard
+	*fakeAgent
+	faultMu   sync.Mutex
+	pickFault func(*http.Request) fault // guarded by guard
 }
 
-// meets sets what becomes of the requests from now on; nil: nothing does.
-func (l *link) meets(what func(*http.Request) fault) {
-	l.guard.Lock()
-	defer l.guard.Unlock()
-	l.meet = what
+// setFaults sets what becomes of the requests from now on; nil: nothing does.
+func (l *link) setFaults(pick func(*http.Request) fault) {
+	l.faultMu.Lock()
+	defer l.faultMu.Unlock()
+	l.pickFault = pick
 }
 
 func (l *link) RoundTrip(r *http.Request) (*http.Response, error) {
-	f := none
-	l.guard.Lock()
-	meet := l.meet
-	l.guard.Unlock()
-	if meet != nil {
-		f = meet(r)
+	f := noFault
+	l.faultMu.Lock()
+	pick := l.pickFault
+	l.faultMu.Unlock()
+	if pick != nil {
+		f = pick(r)
 	}
 	switch f {
-	case unreached:
+	case dropRequest:
 		return nil, errBroken
-	case failing:
-		return answer(r, 500, "No cluster leader", 0), nil
-	case silent:
+	case serverError:
+		return newResponse(r, 500, "No cluster leader", 0), nil
+	case hang:
 		<-r.Context().Done()
 		return nil, r.Context().Err()
 	}
 	resp := l.serve(r)
-	if f == slow {
+	if f == delayResponse {
 		select {
-		case <-time.After(slowness):
+		case <-time.After(responseDelay):
 		case <-r.Context().Done():
 		}
 	}
 	if r.Context().Err() != nil {
 		return nil, r.Context().Err()
 	}
-	if f == lost {
+	if f == dropResponse {
 		return nil, errBroken
 	}
 	return resp, nil
 }
 
 // connect returns a client that reaches the fake through a link.
-func (f *fake) connect(t *testing.T) (*client.Client, *link) {
+func (f *fakeAgent) connect(t *testing.T) (*client.Client, *link) {
 	t.Helper()
-	l := &link{fake: f}
+	l := &link{fakeAgent: f}
 	c, err := client.New(client.Config{Address: "agent:8500", HTTPClient: &http.Client{Transport: l}})
 	if err != nil {
 		t.Fatal(err)
@@ -116,12 +116,12 @@ func (f *fake) connect(t *testing.T) (*client.Client, *link) {
 	return c, l
 }
 
-func answer(r *http.Request, status int, body string, index uint64) *http.Response {
+func newResponse(r *http.Request, status int, body string, index uint64) *http.Response {
 	return &http.Response{StatusCode: status, Request: r, Header: http.Header{"X-Consul-Index": {strconv.FormatUint(index, 10)}},
 		Body: io.NopCloser(strings.NewReader(body))}
 }
 
-func (f *fake) serve(r *http.Request) *http.Response {
+func (f *fakeAgent) serve(r *http.Request) *http.Response {
 	body, _ := io.ReadAll(r.Body)
 	q := r.URL.Query()
 	key, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/")
@@ -131,16 +131,16 @@ func (f *fake) serve(r *http.Request) *http.Response {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !isKey {
-		return f.session(r, body)
+		return f.serveSession(r, body)
 	}
 	ok := true
-	e, there := f.keys[key]
+	e, exists := f.keys[key]
 	switch {
 	case q.Has("acquire"):
 		if f.sessions[q.Get("acquire")] == nil {
-			return answer(r, 500, "invalid session", f.index)
+			return newResponse(r, 500, "invalid session", f.index)
 		}
-		if ok = (e.Session == "" || e.Session == q.Get("acquire")) && !time.Now().Before(f.shut[key]); ok && e.Session == "" {
+		if ok = (e.Session == "" || e.Session == q.Get("acquire")) && !time.Now().Before(f.delayUntil[key]); ok && e.Session == "" {
 			e.LockIndex++
 			e.Session = q.Get("acquire")
 		}
@@ -152,30 +152,30 @@ func (f *fake) serve(r *http.Request) *http.Response {
 		ok = strconv.FormatUint(e.ModifyIndex, 10) == q.Get("cas")
 	}
 	switch {
-	case ok && r.Method == "DELETE" && there:
+	case ok && r.Method == "DELETE" && exists:
 		delete(f.keys, key)
-		f.change()
+		f.notifyChange()
 	case ok && r.Method == "PUT":
 		f.index++
 		e.Key, e.Value, e.ModifyIndex, e.CreateIndex = key, body, f.index, cmp.Or(e.CreateIndex, f.index)
 		e.Flags, _ = strconv.ParseUint(q.Get("flags"), 10, 64)
 		f.keys[key] = e
-		f.change()
+		f.notifyChange()
 	}
-	return answer(r, 200, strconv.FormatBool(ok), f.index)
+	return newResponse(r, 200, strconv.FormatBool(ok), f.index)
 }
 
 // read answers GET of a key or of a prefix, and blocks as it is told to.
-func (f *fake) read(r *http.Request, key string, recurse bool) *http.Response {
+func (f *fakeAgent) read(r *http.Request, key string, recurse bool) *http.Response {
 	q := r.URL.Query()
 	wait, err := time.ParseDuration(q.Get("wait"))
 	if err != nil {
 		wait = 5 * time.Minute
 	}
-	over := time.NewTimer(wait)
-	defer over.Stop()
-	past, _ := strconv.ParseUint(q.Get("index"), 10, 64)
-	for late := false; ; {
+	timeout := time.NewTimer(wait)
+	defer timeout.Stop()
+	minIndex, _ := strconv.ParseUint(q.Get("index"), 10, 64)
+	for timedOut := false; ; {
 		f.mu.Lock()
 		var list []kv.Entry
 		for k, e := range f.keys {
@@ -185,25 +185,25 @@ func (f *fake) read(r *http.Request, key string, recurse bool) *http.Response {
 		}
 		index, changed := f.index, f.changed
 		f.mu.Unlock()
-		if index > past || late {
+		if index > minIndex || timedOut {
 			slices.SortFunc(list, func(a, b kv.Entry) int { return strings.Compare(a.Key, b.Key) })
 			b, _ := json.Marshal(list)
 			if len(list) == 0 {
-				return answer(r, 404, "", index)
+				return newResponse(r, 404, "", index)
 			}
-			return answer(r, 200, string(b), index)
+			return newResponse(r, 200, string(b), index)
 		}
 		select {
 		case <-changed:
-		case <-over.C:
-			late = true
+		case <-timeout.C:
+			timedOut = true
 		case <-r.Context().Done():
-			late = true
+			timedOut = true
 		}
 	}
 }
 
-func (f *fake) session(r *http.Request, body []byte) *http.Response {
+func (f *fakeAgent) serveSession(r *http.Request, body []byte) *http.Response {
 	verb, id, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/session/"), "/")
 	s := f.sessions[id]
 	switch {
@@ -213,7 +213,7 @@ func (f *fake) session(r *http.Request, body []byte) *http.Response {
 			NodeChecks               []string
 		}
 		if err := json.NewDecoder(bytes.NewReader(body)).Decode(&n); err != nil {
-			return answer(r, 400, err.Error(), 0)
+			return newResponse(r, 400, err.Error(), 0)
 		}
 		f.index++
 		id = fmt.Sprint("s", f.index)
@@ -222,64 +222,64 @@ func (f *fake) session(r *http.Request, body []byte) *http.Response {
 		if n.LockDelay != "" {
 			s.delay, _ = time.ParseDuration(n.LockDelay)
 		}
-		s.over = time.AfterFunc(s.ttl, func() { f.end(id) })
+		s.expiry = time.AfterFunc(s.ttl, func() { f.invalidate(id) })
 		f.sessions[id] = s
-		f.change()
-		return answer(r, 200, fmt.Sprintf(`{"ID":%q}`, id), f.index)
+		f.notifyChange()
+		return newResponse(r, 200, fmt.Sprintf(`{"ID":%q}`, id), f.index)
 	case verb == "renew" && s != nil:
-		s.over.Reset(s.ttl)
-		return answer(r, 200, "[{}]", f.index)
+		s.expiry.Reset(s.ttl)
+		return newResponse(r, 200, "[{}]", f.index)
 	case verb == "destroy":
 		f.destroy(id)
-		return answer(r, 200, "true", f.index)
+		return newResponse(r, 200, "true", f.index)
 	}
-	return answer(r, 404, "session not found", f.index)
+	return newResponse(r, 404, "session not found", f.index)
 }
 
-// end ends a session as its TTL, or a check, does.
-func (f *fake) end(id string) {
+// invalidate ends a session as its TTL, or a check, does.
+func (f *fakeAgent) invalidate(id string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.destroy(id)
 }
 
-func (f *fake) destroy(id string) {
+func (f *fakeAgent) destroy(id string) {
 	s := f.sessions[id]
 	if s == nil {
 		return
 	}
-	s.over.Stop()
+	s.expiry.Stop()
 	delete(f.sessions, id)
 	f.index++
 	for key, e := range f.keys {
 		if e.Session != id {
 			continue
 		}
-		f.shut[key] = time.Now().Add(s.delay)
+		f.delayUntil[key] = time.Now().Add(s.delay)
 		if e.Session, e.ModifyIndex = "", f.index; s.behavior == "delete" {
 			delete(f.keys, key)
 		} else {
 			f.keys[key] = e
 		}
 	}
-	f.change()
+	f.notifyChange()
 }
 
-func (f *fake) change() {
+func (f *fakeAgent) notifyChange() {
 	f.index++
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
 // holder returns the session that holds a key, or "".
-func (f *fake) holder(key string) string {
+func (f *fakeAgent) holder(key string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.keys[key].Session
 }
 
-// only returns the only session, or fails.
-func (f *fake) only(t *testing.T) string {
+// onlySession returns the only session, or fails.
+func (f *fakeAgent) onlySession(t *testing.T) string {
 	t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()

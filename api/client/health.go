@@ -27,7 +27,7 @@ func (k Health) State(ctx context.Context, state string, o QueryOptions) ([]apit
 
 func (k Health) checks(ctx context.Context, path string, o QueryOptions) (list []apitypes.Check, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, path, o.values(), &list)
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }
 
 // Service returns the instances of a service that have the tag, with their
@@ -49,7 +49,7 @@ func (k Health) ServiceWithTags(ctx context.Context, name string, tags []string,
 		v.Set("passing", "")
 	}
 	h, err := k.c.get(ctx, "/v1/health/service/"+name, v, &list)
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }
 
 // Status reads the addresses of the servers.

@@ -35,7 +35,7 @@ func (k KV) read(ctx context.Context, key string, v url.Values) ([]kv.Entry, Que
 	if IsMissing(err) {
 		err = nil
 	}
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }
 
 // Keys returns the keys that begin with prefix, sorted. Each key is cut after
@@ -52,7 +52,7 @@ func (k KV) Keys(ctx context.Context, prefix, separator string, o QueryOptions) 
 	if IsMissing(err) {
 		err = nil
 	}
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }
 
 // Changes is what has changed under a prefix since an index.
@@ -78,7 +78,7 @@ func (k KV) Changes(ctx context.Context, prefix string, o QueryOptions) (ch Chan
 	v.Set("recurse", "")
 	v.Set("changes", "")
 	h, err := k.c.get(ctx, "/v1/kv/"+prefix, v, &ch)
-	return ch, metaOf(h), err
+	return ch, parseQueryMeta(h), err
 }
 
 // Put writes a key. The caller may use flags as it likes.

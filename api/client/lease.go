@@ -29,15 +29,15 @@ import (
 type Lease struct {
 	ID string // of the session
 
-	c     *Client
-	span  time.Duration
-	delay time.Duration // its lock-delay
-	ttl   time.Duration
+	c         *Client
+	window    time.Duration
+	lockDelay time.Duration // its lock-delay
+	ttl       time.Duration
 
-	ctx  context.Context
-	end  context.CancelCauseFunc
-	done chan struct{} // closed when the lease is no longer renewed
-	sure *time.Timer   // ends ctx at the last moment to be sure
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	done   chan struct{} // closed when the lease is no longer renewed
+	expiry *time.Timer   // ends ctx at the last moment to be sure
 
 	mu        sync.Mutex
 	confirmed time.Time // when the last answered renewal was sent
@@ -60,12 +60,12 @@ func (e *LostError) Error() string { return fmt.Sprintf("%s is lost: %s", e.What
 // renewals is the number of renewals in a span if all of them succeed. retries
 // is the number of attempts if they fail.
 const (
-	renewals = 4
-	retries  = 15
+	renewalsPerWindow = 4
+	retriesPerWindow  = 15
 )
 
-// leastSpan is the shortest span in which a session can be renewed.
-const leastSpan = 100 * time.Millisecond
+// minWindow is the shortest span in which a session can be renewed.
+const minWindow = 100 * time.Millisecond
 
 // Keep creates a session and renews it in the background until Close is called
 // or the session is lost. ctx only limits the creation.
@@ -73,19 +73,19 @@ func (k Session) Keep(ctx context.Context, s NewSession) (*Lease, error) {
 	if s.TTL == 0 {
 		s.TTL = DefaultTTL
 	}
-	l := &Lease{c: k.c, ttl: s.TTL, span: s.TTL, delay: min(s.LockDelay, kv.MaxLockDelay), done: make(chan struct{})}
+	l := &Lease{c: k.c, ttl: s.TTL, window: s.TTL, lockDelay: min(s.LockDelay, kv.MaxLockDelay), done: make(chan struct{})}
 	switch {
-	case l.delay == 0:
-		l.delay = DefaultLockDelay
-	case l.delay < 0:
-		l.delay = 0
+	case l.lockDelay == 0:
+		l.lockDelay = DefaultLockDelay
+	case l.lockDelay < 0:
+		l.lockDelay = 0
 		s.NodeChecks = []string{} // they could end the session, and free its locks, at any time
 	}
 	if s.NodeChecks == nil || len(s.NodeChecks) > 0 {
-		l.span = min(l.span, l.delay)
+		l.window = min(l.window, l.lockDelay)
 	}
-	if l.span < leastSpan {
-		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: at least %v are needed, or NoLockDelay", l.ttl, s.LockDelay, leastSpan)
+	if l.window < minWindow {
+		return nil, fmt.Errorf("keep a session: a TTL of %v and a LockDelay of %v leave no time to renew it: at least %v are needed, or NoLockDelay", l.ttl, s.LockDelay, minWindow)
 	}
 	l.confirmed = time.Now()
 	id, err := k.Create(ctx, s)
@@ -93,8 +93,8 @@ func (k Session) Keep(ctx context.Context, s NewSession) (*Lease, error) {
 		return nil, err
 	}
 	l.ID = id
-	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
-	l.sure = time.AfterFunc(time.Until(l.giveUp()), func() { l.end(l.silence()) })
+	l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	l.expiry = time.AfterFunc(time.Until(l.deadline()), func() { l.cancel(l.timeoutError()) })
 	go l.renew()
 	return l, nil
 }
@@ -107,25 +107,25 @@ func (l *Lease) Context() context.Context { return l.ctx }
 // them during its lock-delay. If the agent cannot be reached, the session ends
 // by itself within twice its TTL.
 func (l *Lease) Close(ctx context.Context) error {
-	l.end(context.Canceled)
+	l.cancel(context.Canceled)
 	<-l.done
-	l.sure.Stop()
+	l.expiry.Stop()
 	return l.c.Session.Destroy(ctx, l.ID)
 }
 
 // renew renews the session until the context ends.
 func (l *Lease) renew() {
 	defer close(l.done)
-	for next := l.span / renewals; pause(l.ctx, next); {
+	for next := l.window / renewalsPerWindow; sleep(l.ctx, next); {
 		sent := time.Now()
 		switch err := l.renewOnce(); {
 		case err == nil:
 			l.confirm(sent)
-			next = l.span / renewals
+			next = l.window / renewalsPerWindow
 		case IsMissing(err):
-			l.end(l.gone())
+			l.cancel(l.invalidatedError())
 		default:
-			next = l.span / retries
+			next = l.window / retriesPerWindow
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (l *Lease) renew() {
 // broken connection may never return an error, and the next attempt uses a new
 // connection.
 func (l *Lease) renewOnce() error {
-	ctx, cancel := context.WithTimeout(l.ctx, l.span/renewals)
+	ctx, cancel := context.WithTimeout(l.ctx, l.window/renewalsPerWindow)
 	defer cancel()
 	return l.c.Session.Renew(ctx, l.ID)
 }
@@ -144,31 +144,31 @@ func (l *Lease) confirm(sent time.Time) {
 	l.mu.Lock()
 	l.confirmed = sent
 	l.mu.Unlock()
-	l.sure.Reset(time.Until(l.giveUp()))
+	l.expiry.Reset(time.Until(l.deadline()))
 }
 
-// giveUp returns the last moment at which the client can be sure.
-func (l *Lease) giveUp() time.Time {
+// deadline returns the last moment at which the client can be sure.
+func (l *Lease) deadline() time.Time {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.confirmed.Add(l.span - l.span/3)
+	return l.confirmed.Add(l.window - l.window/3)
 }
 
-// silence returns the error for a session whose renewals were not answered.
-func (l *Lease) silence() *LostError {
+// timeoutError returns the error for a session whose renewals were not answered.
+func (l *Lease) timeoutError() *LostError {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &LostError{"session " + l.ID, "no renewal was answered in time", l.confirmed.Add(l.span)}
+	return &LostError{"session " + l.ID, "no renewal was answered in time", l.confirmed.Add(l.window)}
 }
 
-// gone returns the error for a session that has ended at the server. It ended
+// invalidatedError returns the error for a session that has ended at the server. It ended
 // after the last answered renewal, and its lock-delay began then.
-func (l *Lease) gone() *LostError {
+func (l *Lease) invalidatedError() *LostError {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	lost := &LostError{What: "session " + l.ID, Reason: "the session has ended: it was destroyed, or one of its checks has failed"}
-	if l.delay > 0 {
-		lost.Until = l.confirmed.Add(l.delay)
+	if l.lockDelay > 0 {
+		lost.Until = l.confirmed.Add(l.lockDelay)
 	}
 	return lost
 }

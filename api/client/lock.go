@@ -14,17 +14,17 @@ import (
 // their locks and these exclude each other.
 const lockFlags = 0x2ddccbc058a50c18
 
-// delayRetry is the time between attempts to take a lock during its lock-delay.
+// lockDelayPollInterval is the time between attempts to take a lock during its lock-delay.
 // There is no way to wait for the end of a lock-delay.
-const delayRetry = time.Second
+const lockDelayPollInterval = time.Second
 
 // abandonTimeout limits the cleanup at the agent after an attempt to lock was
 // given up.
 const abandonTimeout = 5 * time.Second
 
-// askTimeout limits the request that asks whether the session of a lost lock
+// sessionCheckTimeout limits the request that asks whether the session of a lost lock
 // still exists. The agent has just answered, so it should be fast.
-const askTimeout = 500 * time.Millisecond
+const sessionCheckTimeout = 500 * time.Millisecond
 
 // LockOptions are the options of a lock. The zero value is right for most.
 type LockOptions struct {
@@ -37,12 +37,12 @@ type LockOptions struct {
 	// attempt to lock, for example because there is no leader.
 	Failed func(error)
 
-	patient bool // keep trying even if no agent answers the first attempt
+	retryUnreachable bool // keep trying even if no agent answers the first attempt
 }
 
-// failed reports an error and waits before the next attempt. It returns false
+// reportAndWait reports an error and waits before the next attempt. It returns false
 // if ctx has ended.
-func (o LockOptions) failed(ctx context.Context, err error, retry *backoff) bool {
+func (o LockOptions) reportAndWait(ctx context.Context, err error, retry *backoff) bool {
 	if o.Failed != nil && ctx.Err() == nil {
 		o.Failed(err)
 	}
@@ -65,10 +65,10 @@ type Lock struct {
 	// again when the key is deleted.
 	Fence uint64
 
-	what    string
+	key     string
 	lease   *Lease
 	ctx     context.Context
-	lose    context.CancelCauseFunc
+	cancel  context.CancelCauseFunc
 	release func(context.Context) (held bool, err error) // while the session still exists
 	remove  func(context.Context) error                  // deletes the key, if nobody holds the lock
 }
@@ -80,7 +80,7 @@ type Lock struct {
 // agent answers the first attempt does it return the error.
 func (c *Client) Lock(ctx context.Context, key string, o LockOptions) (*Lock, error) {
 	s := NewSession{Name: o.Name, TTL: o.TTL, LockDelay: o.LockDelay}
-	return c.hold(ctx, key, s, o, func(l *Lock, ctx context.Context) error {
+	return c.acquireWithSession(ctx, key, s, o, func(l *Lock, ctx context.Context) error {
 		e := kv.Entry{Key: key, Value: o.Value, Flags: lockFlags, Session: l.lease.ID}
 		l.release = func(ctx context.Context) (bool, error) { return c.KV.Release(ctx, e) }
 		l.remove = func(ctx context.Context) error { return c.removeLock(ctx, key) }
@@ -106,10 +106,10 @@ func (l *Lock) Unlock(ctx context.Context) error {
 		l.abandon(ctx)
 		return lost
 	}
-	l.lose(context.Canceled)
+	l.cancel(context.Canceled)
 	held, err := l.release(ctx)
 	if err == nil && !held {
-		err = &LostError{What: l.what, Reason: "it was not held any more when it was given up"}
+		err = &LostError{What: l.key, Reason: "it was not held any more when it was given up"}
 	}
 	return errors.Join(err, l.lease.Close(ctx))
 }
@@ -127,14 +127,14 @@ func (c *Client) removeLock(ctx context.Context, key string) error {
 	return err
 }
 
-// hold creates sessions until try gets the lock with one of them.
-func (c *Client) hold(ctx context.Context, what string, s NewSession, o LockOptions, try func(*Lock, context.Context) error) (*Lock, error) {
+// acquireWithSession creates sessions until try gets the lock with one of them.
+func (c *Client) acquireWithSession(ctx context.Context, key string, s NewSession, o LockOptions, try func(*Lock, context.Context) error) (*Lock, error) {
 	var retry backoff
-	for first := !o.patient; ; first = false {
+	for first := !o.retryUnreachable; ; first = false {
 		lease, err := c.Session.Keep(ctx, s)
 		if err == nil {
-			l := &Lock{what: what, lease: lease}
-			l.ctx, l.lose = context.WithCancelCause(lease.ctx)
+			l := &Lock{key: key, lease: lease}
+			l.ctx, l.cancel = context.WithCancelCause(lease.ctx)
 			if err = l.attempt(ctx, try); err == nil {
 				return l, nil
 			}
@@ -145,7 +145,7 @@ func (c *Client) hold(ctx context.Context, what string, s NewSession, o LockOpti
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if !transient(err) || !o.failed(ctx, err, &retry) {
+		if !isTransient(err) || !o.reportAndWait(ctx, err, &retry) {
 			return nil, err
 		}
 	}
@@ -168,7 +168,7 @@ func (l *Lock) attempt(ctx context.Context, try func(*Lock, context.Context) err
 func (l *Lock) abandon(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
-	l.lose(context.Canceled)
+	l.cancel(context.Canceled)
 	_, _ = l.release(ctx)  // if these two fail,
 	_ = l.lease.Close(ctx) // the session ends by its TTL
 }
@@ -179,14 +179,14 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index u
 	o := QueryOptions{Consistency: Consistent}
 	var retry backoff
 	for {
-		now, meta, err := l.lease.c.KV.Get(ctx, e.Key, o)
+		cur, meta, err := l.lease.c.KV.Get(ctx, e.Key, o)
 		switch {
-		case err == nil && now != nil && !ofLock(now):
-			return 0, conflict(e.Key, "is used for something else than a lock")
-		case err == nil && now != nil && now.Session == e.Session: // even if the answer to Acquire was lost
-			l.Fence = now.ModifyIndex
+		case err == nil && cur != nil && !isLockKey(cur):
+			return 0, conflictError(e.Key, "is used for something else than a lock")
+		case err == nil && cur != nil && cur.Session == e.Session: // even if the answer to Acquire was lost
+			l.Fence = cur.ModifyIndex
 			return meta.Index, nil
-		case err == nil && now != nil && now.Session != "":
+		case err == nil && cur != nil && cur.Session != "":
 			retry.reset()
 			o.Index, o.Wait = meta.Index, 0 // until it changes
 			continue
@@ -200,10 +200,10 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index u
 			o.Index = 0
 		case err == nil: // another client was faster, or the lock-delay is not over
 			retry.reset()
-			o.Index, o.Wait = meta.Index, jitter(delayRetry)
-		case !transient(err):
+			o.Index, o.Wait = meta.Index, jitter(lockDelayPollInterval)
+		case !isTransient(err):
 			return 0, err
-		case !lo.failed(ctx, err, &retry):
+		case !lo.reportAndWait(ctx, err, &retry):
 			return 0, context.Cause(ctx)
 		default:
 			o.Index = 0
@@ -211,18 +211,18 @@ func (l *Lock) acquire(ctx context.Context, e kv.Entry, lo LockOptions) (index u
 	}
 }
 
-// ofLock reports whether a key may be used as a lock. The key loses its flags
+// isLockKey reports whether a key may be used as a lock. The key loses its flags
 // when a client without flags writes to it, such as 'kv put -release'. But its
 // LockIndex still shows that it was locked before.
-func ofLock(e *kv.Entry) bool {
+func isLockKey(e *kv.Entry) bool {
 	return e.Flags == lockFlags || e.Flags == 0 && e.LockIndex > 0
 }
 
-// conflict returns the error for a key that cannot be used for a lock or
+// conflictError returns the error for a key that cannot be used for a lock or
 // semaphore.
-func conflict(key, what string) error {
+func conflictError(key, reason string) error {
 	return &Error{"PUT", "/v1/kv/" + key, http.StatusConflict,
-		fmt.Sprintf("the key %s %s: take another one, or delete this key if nobody needs it", key, what)}
+		fmt.Sprintf("the key %s %s: take another one, or delete this key if nobody needs it", key, reason)}
 }
 
 // watchKey ends the lock when the key no longer belongs to its session. Errors
@@ -233,29 +233,29 @@ func (l *Lock) watchKey(key string, index uint64) {
 	}
 	for e, err := range Watch(l.ctx, QueryOptions{Index: index, Consistency: Consistent}, read) {
 		if err == nil && (e == nil || e.Session != l.lease.ID) {
-			l.taken()
+			l.markLost()
 			return
 		}
 	}
 }
 
-// taken ends a lock that its session no longer holds. Either the session has
+// markLost ends a lock that its session no longer holds. Either the session has
 // ended, or somebody has released the lock by hand. In the second case there is
 // no lock-delay.
-func (l *Lock) taken() {
-	lost := &LostError{What: l.what, Reason: "somebody has released or deleted it by hand"}
-	ctx, cancel := context.WithTimeout(l.ctx, askTimeout)
+func (l *Lock) markLost() {
+	lost := &LostError{What: l.key, Reason: "somebody has released or deleted it by hand"}
+	ctx, cancel := context.WithTimeout(l.ctx, sessionCheckTimeout)
 	defer cancel()
 	if err := l.lease.c.Session.Renew(ctx, l.lease.ID); IsMissing(err) {
-		lost = l.lease.gone()
-		lost.What = l.what
+		lost = l.lease.invalidatedError()
+		lost.What = l.key
 	}
-	l.lose(lost)
+	l.cancel(lost)
 }
 
-// transient reports whether another attempt may succeed: the agent could not be
+// isTransient reports whether another attempt may succeed: the agent could not be
 // reached, or it has a problem of its own.
-func transient(err error) bool {
+func isTransient(err error) bool {
 	var e *Error
 	return !errors.As(err, &e) || e.Status >= http.StatusInternalServerError || e.Status == http.StatusTooManyRequests
 }

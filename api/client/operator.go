@@ -20,7 +20,7 @@ type Operator struct{ c *Client }
 // RaftConfiguration returns the list of servers. With stale, the server that is
 // asked answers from its own state, which needs no leader.
 func (o Operator) RaftConfiguration(ctx context.Context, stale bool) (cfg apitypes.RaftConfiguration, err error) {
-	_, err = o.c.get(ctx, "/v1/operator/raft/configuration", switches("stale", stale), &cfg)
+	_, err = o.c.get(ctx, "/v1/operator/raft/configuration", flagQuery("stale", stale), &cfg)
 	return cfg, err
 }
 
@@ -72,8 +72,8 @@ func (o Operator) RemovePeerAt(ctx context.Context, address string) error {
 	return o.remove(ctx, url.Values{"address": {address}})
 }
 
-func (o Operator) remove(ctx context.Context, whom url.Values) error {
-	_, _, err := o.c.do(ctx, request{method: "DELETE", path: "/v1/operator/raft/peer", query: whom})
+func (o Operator) remove(ctx context.Context, query url.Values) error {
+	_, _, err := o.c.do(ctx, request{method: "DELETE", path: "/v1/operator/raft/peer", query: query})
 	return err
 }
 
@@ -111,9 +111,9 @@ func (o Operator) CASAutopilot(ctx context.Context, cfg apitypes.AutopilotConfig
 // an error.
 func (o Operator) Health(ctx context.Context) (h apitypes.OperatorHealth, err error) {
 	_, err = o.c.get(ctx, "/v1/operator/autopilot/health", nil, &h)
-	var answer *Error
-	if errors.As(err, &answer) && answer.Status == http.StatusTooManyRequests && strings.HasPrefix(answer.Message, "{") {
-		err = json.Unmarshal([]byte(answer.Message), &h)
+	var apiErr *Error
+	if errors.As(err, &apiErr) && apiErr.Status == http.StatusTooManyRequests && strings.HasPrefix(apiErr.Message, "{") {
+		err = json.Unmarshal([]byte(apiErr.Message), &h)
 	}
 	return h, err
 }
@@ -128,7 +128,7 @@ func (o Operator) State(ctx context.Context) (s apitypes.AutopilotState, err err
 // Keyrings returns the keys that encrypt gossip, by pool. localOnly leaves out
 // other datacenters.
 func (o Operator) Keyrings(ctx context.Context, localOnly bool) (rings []apitypes.Keyring, err error) {
-	_, err = o.c.get(ctx, "/v1/operator/keyring", switches("local-only", localOnly), &rings)
+	_, err = o.c.get(ctx, "/v1/operator/keyring", flagQuery("local-only", localOnly), &rings)
 	return rings, err
 }
 

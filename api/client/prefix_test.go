@@ -8,7 +8,7 @@ import (
 	"praetor/api/client"
 )
 
-func TestThePathOfAnAddressIsAPrefix(t *testing.T) {
+func TestAddressPathIsUsedAsPrefix(t *testing.T) {
 	paths := make(chan string, 1)
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { paths <- r.URL.Path }))
 	defer s.Close()

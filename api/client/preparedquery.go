@@ -48,14 +48,14 @@ func (k Query) List(ctx context.Context, o QueryOptions) ([]catalog.Query, Query
 
 func (k Query) list(ctx context.Context, path string, o QueryOptions) (list []catalog.Query, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, path, o.values(), &list)
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }
 
 // Execute executes the query with this ID or name and returns the result. If
 // the query does not exist, IsMissing is true of the error.
-func (k Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (found apitypes.QueryExecution, meta QueryMeta, err error) {
-	h, err := k.c.get(ctx, "/v1/query/"+idOrName+"/execute", o.values(), &found)
-	return found, metaOf(h), err
+func (k Query) Execute(ctx context.Context, idOrName string, o QueryOptions) (result apitypes.QueryExecution, meta QueryMeta, err error) {
+	h, err := k.c.get(ctx, "/v1/query/"+idOrName+"/execute", o.values(), &result)
+	return result, parseQueryMeta(h), err
 }
 
 // Explain returns the query that would be executed. If it is a template, it is

@@ -62,8 +62,8 @@ func (o QueryOptions) values() url.Values {
 	return v
 }
 
-// metaOf reads the headers of an answer. Missing or malformed ones become 0.
-func metaOf(h http.Header) QueryMeta {
+// parseQueryMeta reads the headers of an answer. Missing or malformed ones become 0.
+func parseQueryMeta(h http.Header) QueryMeta {
 	index, _ := strconv.ParseUint(h.Get("X-Consul-Index"), 10, 64)
 	age, _ := strconv.ParseInt(h.Get("X-Consul-LastContact"), 10, 64)
 	return QueryMeta{

@@ -14,7 +14,7 @@ import (
 
 // A proxy that sends http to https answers any request with a redirect, which most
 // clients follow with a GET. No write may be reported as done on such a way.
-func TestRedirectedWriteIsNoSuccess(t *testing.T) {
+func TestWriteRedirectedToGETIsAnError(t *testing.T) {
 	store := apitest.NewStore()
 	store.Put("a", "1")
 	agent := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: store, Agent: &apitest.Agent{}}))
@@ -31,20 +31,20 @@ func TestRedirectedWriteIsNoSuccess(t *testing.T) {
 			t.Errorf("%d: a read is not followed: %v", status, err)
 		}
 		before := store.View().Index
-		for what, err := range map[string]error{
+		for name, err := range map[string]error{
 			"Query.Delete":     c.Query.Delete(t.Context(), "x"),
 			"Snapshot.Restore": c.Snapshot.Restore(t.Context(), strings.NewReader("x")),
 			"KV.Put":           c.KV.Put(t.Context(), "b", []byte("1"), 0),
 		} {
-			var answer *client.Error
-			if !errors.As(err, &answer) {
-				if !follows || what == "Snapshot.Restore" {
-					t.Errorf("%d: %s: %v", status, what, err)
+			var apiErr *client.Error
+			if !errors.As(err, &apiErr) {
+				if !follows || name == "Snapshot.Restore" {
+					t.Errorf("%d: %s: %v", status, name, err)
 				}
 				continue
 			}
-			if !follows && !strings.Contains(answer.Message, "use that address") {
-				t.Errorf("%d: %s does not say what to do: %v", status, what, err)
+			if !follows && !strings.Contains(apiErr.Message, "use that address") {
+				t.Errorf("%d: %s does not say what to do: %v", status, name, err)
 			}
 		}
 		if wrote := store.View().Index > before; wrote != follows {
@@ -54,7 +54,7 @@ func TestRedirectedWriteIsNoSuccess(t *testing.T) {
 	}
 }
 
-func TestRestoreRefusesAnswerOfOtherServer(t *testing.T) {
+func TestRestoreRejectsResponseFromNonAgent(t *testing.T) {
 	portal := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write([]byte("<html>log in")) }))
 	defer portal.Close()
 	c, err := client.New(client.Config{Address: portal.URL})

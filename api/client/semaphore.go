@@ -21,8 +21,8 @@ import (
 // and the next client that wants the slot takes it.
 const semaphoreFlags = 0xe0f69a2baa414de0
 
-// holders is the value of .lock.
-type holders struct {
+// semaphoreState is the value of .lock.
+type semaphoreState struct {
 	Limit   int
 	Holders map[string]bool // by session
 }
@@ -42,13 +42,13 @@ func (c *Client) Semaphore(ctx context.Context, prefix string, n int, o LockOpti
 		return nil, fmt.Errorf("semaphore %s: it has at least 1 slot, not %d", prefix, n)
 	}
 	s := NewSession{Name: o.Name, TTL: o.TTL, LockDelay: NoLockDelay, Behavior: "delete"}
-	return c.hold(ctx, prefix, s, o, func(l *Lock, ctx context.Context) error {
+	return c.acquireWithSession(ctx, prefix, s, o, func(l *Lock, ctx context.Context) error {
 		sem := &semaphore{c: c, prefix: prefix, limit: n, session: l.lease.ID}
 		l.release = sem.release
 		l.remove = sem.remove
 		index, err := sem.acquire(ctx, o)
 		if err == nil {
-			l.Fence = sem.slot
+			l.Fence = sem.fence
 			go sem.watch(l, index)
 		}
 		return err
@@ -61,15 +61,15 @@ type semaphore struct {
 	prefix  string // with a "/" at the end
 	limit   int
 	session string
-	slot    uint64 // the ModifyIndex of .lock when it was seen to contain the session
+	fence   uint64 // the ModifyIndex of .lock when it was seen to contain the session
 }
 
 func (s *semaphore) lockKey() string { return s.prefix + ".lock" }
 
 // read returns .lock without holders whose sessions have ended, its ModifyIndex
 // (0 if it does not exist), and the live sessions.
-func (s *semaphore) read(ctx context.Context, o QueryOptions) (h holders, modified uint64, alive map[string]bool, meta QueryMeta, err error) {
-	h, alive = holders{Limit: s.limit, Holders: map[string]bool{}}, map[string]bool{}
+func (s *semaphore) read(ctx context.Context, o QueryOptions) (h semaphoreState, modifyIndex uint64, alive map[string]bool, meta QueryMeta, err error) {
+	h, alive = semaphoreState{Limit: s.limit, Holders: map[string]bool{}}, map[string]bool{}
 	list, meta, err := s.c.KV.List(ctx, s.prefix, o)
 	if err != nil {
 		return h, 0, nil, meta, err
@@ -83,47 +83,47 @@ func (s *semaphore) read(ctx context.Context, o QueryOptions) (h holders, modifi
 		}
 	}
 	if lock != nil {
-		if h, err = s.holders(lock, alive); err != nil {
+		if h, err = s.decodeState(lock, alive); err != nil {
 			return h, 0, nil, meta, err
 		}
-		modified = lock.ModifyIndex
+		modifyIndex = lock.ModifyIndex
 	}
-	return h, modified, alive, meta, nil
+	return h, modifyIndex, alive, meta, nil
 }
 
-// holders decodes .lock and removes holders whose sessions have ended. If
+// decodeState decodes .lock and removes holders whose sessions have ended. If
 // somebody has overwritten .lock, the holders are unknown. Then the semaphore
 // starts again as soon as no other live session may hold a slot.
-func (s *semaphore) holders(lock *kv.Entry, alive map[string]bool) (h holders, err error) {
-	broken := json.Unmarshal(lock.Value, &h) != nil || h.Limit < 1
+func (s *semaphore) decodeState(lock *kv.Entry, alive map[string]bool) (h semaphoreState, err error) {
+	corrupt := json.Unmarshal(lock.Value, &h) != nil || h.Limit < 1
 	others := len(alive)
 	if alive[s.session] {
 		others--
 	}
 	switch {
 	case lock.Flags != semaphoreFlags && (lock.Flags != 0 || lock.Session != ""):
-		return h, conflict(lock.Key, "is used for something else than a semaphore")
-	case broken && others > 0:
-		return h, conflict(lock.Key, "was overwritten, and who holds a slot is not known")
-	case broken || h.Holders == nil: // null in JSON
+		return h, conflictError(lock.Key, "is used for something else than a semaphore")
+	case corrupt && others > 0:
+		return h, conflictError(lock.Key, "was overwritten, and who holds a slot is not known")
+	case corrupt || h.Holders == nil: // null in JSON
 		h.Holders = map[string]bool{}
 	}
 	maps.DeleteFunc(h.Holders, func(id string, _ bool) bool { return !alive[id] })
 	if len(h.Holders) > 0 && h.Limit != s.limit {
-		return h, conflict(lock.Key, fmt.Sprintf("is of a semaphore with %d slots, not %d", h.Limit, s.limit))
+		return h, conflictError(lock.Key, fmt.Sprintf("is of a semaphore with %d slots, not %d", h.Limit, s.limit))
 	}
 	h.Limit = s.limit
 	return h, nil
 }
 
-// swap writes .lock if its ModifyIndex is still modified, and reports whether
+// compareAndSwap writes .lock if its ModifyIndex is still modified, and reports whether
 // it did.
-func (s *semaphore) swap(ctx context.Context, h holders, modified uint64) (bool, error) {
+func (s *semaphore) compareAndSwap(ctx context.Context, h semaphoreState, modifyIndex uint64) (bool, error) {
 	value, err := json.Marshal(h)
 	if err != nil {
 		return false, err
 	}
-	return s.c.KV.CAS(ctx, kv.Entry{Key: s.lockKey(), Value: value, Flags: semaphoreFlags, ModifyIndex: modified})
+	return s.c.KV.CAS(ctx, kv.Entry{Key: s.lockKey(), Value: value, Flags: semaphoreFlags, ModifyIndex: modifyIndex})
 }
 
 // acquire waits for a slot and takes it. It returns the index from which to
@@ -132,27 +132,27 @@ func (s *semaphore) acquire(ctx context.Context, lo LockOptions) (index uint64, 
 	o := QueryOptions{Consistency: Consistent}
 	var retry backoff
 	for {
-		h, modified, alive, meta, err := s.read(ctx, o)
+		h, modifyIndex, alive, meta, err := s.read(ctx, o)
 		o.Index = 0
 		switch {
 		case err != nil:
 		case !alive[s.session]:
 			_, err = s.c.KV.Acquire(ctx, kv.Entry{Key: s.prefix + s.session, Value: lo.Value, Flags: semaphoreFlags, Session: s.session})
 		case h.Holders[s.session]: // even if the answer to the swap was lost
-			s.slot = modified
+			s.fence = modifyIndex
 			return meta.Index, nil
 		case len(h.Holders) >= s.limit:
 			o.Index = meta.Index // until it changes
 		default:
 			h.Holders[s.session] = true
-			_, err = s.swap(ctx, h, modified)
+			_, err = s.compareAndSwap(ctx, h, modifyIndex)
 		}
 		switch {
 		case err == nil:
 			retry.reset()
-		case !transient(err):
+		case !isTransient(err):
 			return 0, err
-		case !lo.failed(ctx, err, &retry):
+		case !lo.reportAndWait(ctx, err, &retry):
 			return 0, context.Cause(ctx)
 		}
 	}
@@ -166,8 +166,8 @@ func (s *semaphore) watch(l *Lock, index uint64) {
 		return h.Holders[s.session], meta, err
 	}
 	for held, err := range Watch(l.ctx, QueryOptions{Index: index, Consistency: Consistent}, read) {
-		if err == nil && !held || err != nil && !transient(err) {
-			l.taken()
+		if err == nil && !held || err != nil && !isTransient(err) {
+			l.markLost()
 			return
 		}
 	}
@@ -176,7 +176,7 @@ func (s *semaphore) watch(l *Lock, index uint64) {
 // release releases the slot and reports whether it was held.
 func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 	for {
-		h, modified, _, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
+		h, modifyIndex, _, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
 		if err != nil {
 			return false, err
 		}
@@ -185,7 +185,7 @@ func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 			return held, s.c.KV.Delete(ctx, s.prefix+s.session)
 		}
 		delete(h.Holders, s.session)
-		if _, err := s.swap(ctx, h, modified); err != nil {
+		if _, err := s.compareAndSwap(ctx, h, modifyIndex); err != nil {
 			return false, err
 		}
 	}
@@ -193,10 +193,10 @@ func (s *semaphore) release(ctx context.Context) (held bool, err error) {
 
 // remove deletes .lock, unless a client holds a slot or waits for one.
 func (s *semaphore) remove(ctx context.Context) error {
-	h, modified, alive, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
-	if err != nil || len(h.Holders)+len(alive) > 0 || modified == 0 {
+	h, modifyIndex, alive, _, err := s.read(ctx, QueryOptions{Consistency: Consistent})
+	if err != nil || len(h.Holders)+len(alive) > 0 || modifyIndex == 0 {
 		return err
 	}
-	_, err = s.c.KV.DeleteCAS(ctx, s.lockKey(), modified)
+	_, err = s.c.KV.DeleteCAS(ctx, s.lockKey(), modifyIndex)
 	return err
 }

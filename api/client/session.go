@@ -82,13 +82,13 @@ func (k Session) Create(ctx context.Context, s NewSession) (id string, err error
 // Destroy ends a session. Its locks are released, but nobody can take them
 // during its lock-delay. To avoid the delay, release them first.
 func (k Session) Destroy(ctx context.Context, id string) error {
-	return k.c.confirm(ctx, "/v1/session/destroy/"+id, nil)
+	return k.c.putConfirmed(ctx, "/v1/session/destroy/"+id, nil)
 }
 
 // Renew restarts the TTL of a session. If the session has ended, IsMissing is
 // true of the error.
 func (k Session) Renew(ctx context.Context, id string) error {
-	return k.c.confirm(ctx, "/v1/session/renew/"+id, nil)
+	return k.c.putConfirmed(ctx, "/v1/session/renew/"+id, nil)
 }
 
 // Info returns the session with this ID, or nil if it does not exist.
@@ -112,5 +112,5 @@ func (k Session) List(ctx context.Context, o QueryOptions) ([]SessionEntry, Quer
 
 func (k Session) list(ctx context.Context, path string, v url.Values) (list []SessionEntry, meta QueryMeta, err error) {
 	h, err := k.c.get(ctx, path, v, &list)
-	return list, metaOf(h), err
+	return list, parseQueryMeta(h), err
 }

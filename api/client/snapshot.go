@@ -17,7 +17,7 @@ type Snapshot struct{ c *Client }
 // rely on it.
 func (s Snapshot) Save(ctx context.Context, stale bool, w io.Writer) error {
 	const path = "/v1/snapshot"
-	resp, err := s.exchange(ctx, "GET", path, switches("stale", stale), nil)
+	resp, err := s.stream(ctx, "GET", path, flagQuery("stale", stale), nil)
 	if err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ func (s Snapshot) Restore(ctx context.Context, r io.Reader) error {
 // the restore left out, or kept from the present state.
 func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []string, err error) {
 	const path = "/v1/snapshot"
-	resp, err := s.exchange(ctx, "PUT", path, nil, r)
+	resp, err := s.stream(ctx, "PUT", path, nil, r)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 	if b, err := io.ReadAll(io.LimitReader(resp.Body, 200)); err != nil || len(b) > 0 {
 		return nil, fmt.Errorf("PUT %s: what answers here is no agent, and nothing was restored: it says %q", path, b)
 	}
-	notes = warningsOf(resp.Header)
+	notes = parseWarnings(resp.Header)
 	if resp.Header.Get("X-Praetor-Restore-Notes") == "" {
 		notes = append(notes, "the server runs an older release that does not report what it skips: locked keys may have "+
 			"changed, and tokens may be missing. To avoid this, upgrade all servers before a restore")
@@ -56,12 +56,12 @@ func (s Snapshot) RestoreWithReport(ctx context.Context, r io.Reader) (notes []s
 	return notes, nil
 }
 
-// exchange sends a request without holding the bodies in memory. The caller
+// stream sends a request without holding the bodies in memory. The caller
 // must close the answer's body.
-func (s Snapshot) exchange(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
+func (s Snapshot) stream(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
 	resp, err := s.c.open(ctx, method, path, query, body)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		return nil, failure(method, path, resp)
+		return nil, readError(method, path, resp)
 	}
 	return resp, err
 }

@@ -73,9 +73,9 @@ func (c *Client) Txn(ctx context.Context, ops ...TxnOp) (results []TxnResult, fa
 		Errors  []TxnError
 	}
 	_, err = c.send(ctx, "PUT", "/v1/txn", nil, ops, &out)
-	var answer *Error
-	if errors.As(err, &answer) && answer.Status == http.StatusConflict && strings.HasPrefix(answer.Message, "{") {
-		err = json.Unmarshal([]byte(answer.Message), &out)
+	var apiErr *Error
+	if errors.As(err, &apiErr) && apiErr.Status == http.StatusConflict && strings.HasPrefix(apiErr.Message, "{") {
+		err = json.Unmarshal([]byte(apiErr.Message), &out)
 	}
 	return out.Results, out.Errors, err
 }

@@ -13,13 +13,13 @@ import (
 // random, between half of its length and all of it, so that many clients of a
 // failed agent do not all return at once.
 const (
-	firstRetry = 200 * time.Millisecond
-	lastRetry  = 30 * time.Second
+	minBackoff = 200 * time.Millisecond
+	maxBackoff = 30 * time.Second
 )
 
-// leastTurn is the shortest time between two reads of Watch if the read does
+// minPollInterval is the shortest time between two reads of Watch if the read does
 // not block.
-const leastTurn = time.Second
+const minPollInterval = time.Second
 
 // Watch reads something now and again whenever it has changed. It stops when
 // ctx ends or the loop is left:
@@ -48,7 +48,7 @@ func Watch[T any](ctx context.Context, o QueryOptions, read func(context.Context
 		var last T // the last value that was yielded
 		seen := false
 		for ctx.Err() == nil {
-			began := time.Now()
+			start := time.Now()
 			v, meta, err := read(ctx, o)
 			if err == nil && meta.Index == 0 {
 				err = errNoIndex
@@ -68,11 +68,11 @@ func Watch[T any](ctx context.Context, o QueryOptions, read func(context.Context
 			}
 			retry.reset()
 			if seen && meta.Index == o.Index { // a blocking read has waited in vain
-				turn := leastTurn
+				interval := minPollInterval
 				if o.Wait > 0 {
-					turn = min(turn, o.Wait)
+					interval = min(interval, o.Wait)
 				}
-				pause(ctx, time.Until(began.Add(turn)))
+				sleep(ctx, time.Until(start.Add(interval)))
 				continue
 			}
 			if !seen || !reflect.DeepEqual(v, last) {
@@ -96,15 +96,15 @@ func (b *backoff) reset() { b.next = 0 }
 
 // wait waits before the next attempt. It returns false if ctx has ended.
 func (b *backoff) wait(ctx context.Context) bool {
-	b.next = min(max(2*b.next, firstRetry), lastRetry)
-	return pause(ctx, jitter(b.next))
+	b.next = min(max(2*b.next, minBackoff), maxBackoff)
+	return sleep(ctx, jitter(b.next))
 }
 
 // jitter returns a random duration between half of d and d.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
-// pause waits for d. It returns false if ctx has ended.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits for d. It returns false if ctx has ended.
+func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

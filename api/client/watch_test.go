@@ -12,34 +12,34 @@ import (
 	"praetor/api/client"
 )
 
-// reading is one answer of a scripted reader.
-type reading struct {
+// scriptedRead is one answer of a scripted reader.
+type scriptedRead struct {
 	index uint64
 	err   error
-	after time.Duration
+	delay time.Duration
 }
 
-func TestWatchFollowsTheIndex(t *testing.T) {
+func TestWatchTracksIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		broken := errors.New("broken")
-		answers := []reading{
-			{index: 7}, {index: 7, after: 5 * time.Minute}, {index: 9},
-			{err: broken}, {err: broken}, {err: broken}, {index: 9, after: 5 * time.Minute}, {index: 12},
-			{index: 3}, {index: 3}, {index: 4}, {index: 0}, {index: 4, after: 5 * time.Minute},
+		script := []scriptedRead{
+			{index: 7}, {index: 7, delay: 5 * time.Minute}, {index: 9},
+			{err: broken}, {err: broken}, {err: broken}, {index: 9, delay: 5 * time.Minute}, {index: 12},
+			{index: 3}, {index: 3}, {index: 4}, {index: 0}, {index: 4, delay: 5 * time.Minute},
 		}
-		var asked []uint64
+		var indexes []uint64
 		var seen []string
 		ctx, cancel := context.WithCancel(t.Context())
 		read := func(ctx context.Context, o client.QueryOptions) (string, client.QueryMeta, error) {
-			if asked = append(asked, o.Index); len(asked) > len(answers) {
+			if indexes = append(indexes, o.Index); len(indexes) > len(script) {
 				cancel()
 				return "", client.QueryMeta{}, ctx.Err()
 			}
-			a := answers[len(asked)-1]
-			time.Sleep(a.after)
+			a := script[len(indexes)-1]
+			time.Sleep(a.delay)
 			return fmt.Sprint("at ", a.index), client.QueryMeta{Index: a.index}, a.err
 		}
-		began := time.Now()
+		start := time.Now()
 		for v, err := range client.Watch(ctx, client.QueryOptions{}, read) {
 			if err != nil {
 				v = "error"
@@ -49,29 +49,29 @@ func TestWatchFollowsTheIndex(t *testing.T) {
 		if want := []string{"at 7", "at 9", "error", "error", "error", "at 12", "at 3", "at 4", "error"}; !slices.Equal(seen, want) {
 			t.Errorf("got %q, want %q", seen, want)
 		}
-		if want := []uint64{0, 7, 7, 9, 9, 9, 9, 9, 12, 0, 3, 4, 4, 4}; !slices.Equal(asked, want) {
-			t.Errorf("asked from %v, want %v", asked, want)
+		if want := []uint64{0, 7, 7, 9, 9, 9, 9, 9, 12, 0, 3, 4, 4, 4}; !slices.Equal(indexes, want) {
+			t.Errorf("asked from %v, want %v", indexes, want)
 		}
 		// Waits of 200, 400 and 800 ms, and 200 ms after the answer without an
 		// index, each by up to a half less.
-		if d := time.Since(began) - 15*time.Minute; d < 800*time.Millisecond || d > 1600*time.Millisecond {
+		if d := time.Since(start) - 15*time.Minute; d < 800*time.Millisecond || d > 1600*time.Millisecond {
 			t.Errorf("waited %v between attempts", d)
 		}
 	})
 }
 
-func TestWatchEndsDuringWait(t *testing.T) {
+func TestWatchStopsDuringBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
-		began, attempts := time.Now(), 0
+		start, attempts := time.Now(), 0
 		read := func(context.Context, client.QueryOptions) (int, client.QueryMeta, error) {
 			return 0, client.QueryMeta{}, errBroken
 		}
 		for range client.Watch(ctx, client.QueryOptions{}, read) {
 			attempts++
 		}
-		if d := time.Since(began); d != 10*time.Minute || attempts < 25 || attempts > 60 {
+		if d := time.Since(start); d != 10*time.Minute || attempts < 25 || attempts > 60 {
 			t.Errorf("%d attempts in %v: after some they come every 15 to 30 s", attempts, d)
 		}
 		for range client.Watch(t.Context(), client.QueryOptions{}, read) {
@@ -106,21 +106,21 @@ func TestWatchIgnoresHigherIndexAlone(t *testing.T) {
 }
 
 // A prepared query answers at once, whatever index is asked for.
-func TestWatchOfNonBlockingReadAsksOnceASecond(t *testing.T) {
+func TestWatchPollsNonBlockingReadOncePerSecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for wait, want := range map[time.Duration]int{0: 61, time.Minute: 61, 100 * time.Millisecond: 601} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			asked, seen := 0, 0
+			reads, yields := 0, 0
 			read := func(context.Context, client.QueryOptions) (int, client.QueryMeta, error) {
-				asked++
-				return asked, client.QueryMeta{Index: 7}, nil
+				reads++
+				return reads, client.QueryMeta{Index: 7}, nil
 			}
 			for range client.Watch(ctx, client.QueryOptions{Wait: wait}, read) {
-				seen++
+				yields++
 			}
 			cancel()
-			if seen != 1 || asked < want-1 || asked > want+1 {
-				t.Errorf("wait %v: asked %d times in a minute for %d states, want %d and 1", wait, asked, seen, want)
+			if yields != 1 || reads < want-1 || reads > want+1 {
+				t.Errorf("wait %v: asked %d times in a minute for %d states, want %d and 1", wait, reads, yields, want)
 			}
 		}
 	})

@@ -14,43 +14,43 @@ import (
 )
 
 func TestAgent(t *testing.T) {
-	each(t, func(t *testing.T, a *agent, c *api.Client) {
+	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
 		ag := c.Agent()
 		self, err := ag.Self()
-		good(t, "Self", self["Config"]["NodeName"] == a.name, err)
+		expect(t, "Self", self["Config"]["NodeName"] == a.name, err)
 		name, err := ag.NodeName()
-		good(t, "NodeName", name == a.name, err)
+		expect(t, "NodeName", name == a.name, err)
 		version, err := ag.Version()
-		good(t, "Version", version != nil, err)
+		expect(t, "Version", version != nil, err)
 		host, err := ag.Host()
-		good(t, "Host", host["Memory"] != nil && host["CPU"] != nil && host["Host"] != nil && host["Disk"] != nil, err)
+		expect(t, "Host", host["Memory"] != nil && host["CPU"] != nil && host["Host"] != nil && host["Disk"] != nil, err)
 		metrics, err := ag.Metrics()
-		good(t, "Metrics", metrics != nil && metrics.Timestamp != "" && len(metrics.Gauges) > 0, err)
+		expect(t, "Metrics", metrics != nil && metrics.Timestamp != "" && len(metrics.Gauges) > 0, err)
 		members, err := ag.Members(false)
-		good(t, "Members", len(members) == len(agents), err)
+		expect(t, "Members", len(members) == len(agents), err)
 		_, err = ag.MembersOpts(api.MembersOpts{WAN: true})
-		good(t, "MembersOpts", true, err)
+		expect(t, "MembersOpts", true, err)
 		_, err = ag.MembersOpts(api.MembersOpts{Filter: `Name == "s1"`})
-		good(t, "MembersOpts with a filter", true, err)
-		good(t, "Join", true, ag.Join(agents[0].ip, false))
-		good(t, "Reload", true, ag.Reload())
-		good(t, "ForceLeave of nobody", ag.ForceLeave("nobody") != nil, nil)
-		good(t, "ForceLeavePrune of nobody", ag.ForceLeavePrune("nobody") != nil, nil)
+		expect(t, "MembersOpts with a filter", true, err)
+		expect(t, "Join", true, ag.Join(agents[0].ip, false))
+		expect(t, "Reload", true, ag.Reload())
+		expect(t, "ForceLeave of nobody", ag.ForceLeave("nobody") != nil, nil)
+		expect(t, "ForceLeavePrune of nobody", ag.ForceLeavePrune("nobody") != nil, nil)
 
 		stop := make(chan struct{})
 		lines, err := ag.Monitor("debug", stop, nil)
-		good(t, "Monitor", err == nil && logged(t, ag, lines) != "", err)
+		expect(t, "Monitor", err == nil && waitForLogLine(t, ag, lines) != "", err)
 		close(stop)
 		stop = make(chan struct{})
 		lines, err = ag.MonitorJSON("debug", stop, nil)
-		good(t, "MonitorJSON", err == nil && strings.HasPrefix(logged(t, ag, lines), "{"), err)
+		expect(t, "MonitorJSON", err == nil && strings.HasPrefix(waitForLogLine(t, ag, lines), "{"), err)
 		close(stop)
 	})
 }
 
-// logged makes the agent log something until a line of it comes, and returns it.
-func logged(t *testing.T, ag *api.Agent, lines chan string) (line string) {
-	soon(t, "a line of the log", func() error {
+// waitForLogLine makes the agent log something until a line of it comes, and returns it.
+func waitForLogLine(t *testing.T, ag *api.Agent, lines chan string) (line string) {
+	eventually(t, "a line of the log", func() error {
 		if err := ag.Reload(); err != nil {
 			return err
 		}
@@ -65,9 +65,9 @@ func logged(t *testing.T, ag *api.Agent, lines chan string) (line string) {
 }
 
 func TestAgentServicesAndChecks(t *testing.T) {
-	each(t, func(t *testing.T, a *agent, c *api.Client) {
+	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
 		ag, id, service := c.Agent(), "web-"+a.name, "web"+a.name
-		good(t, "ServiceRegister", true, ag.ServiceRegister(&api.AgentServiceRegistration{
+		expect(t, "ServiceRegister", true, ag.ServiceRegister(&api.AgentServiceRegistration{
 			ID: id, Name: service, Tags: []string{"v1", "primary"}, Port: 80, Address: "10.0.0.9", Meta: map[string]string{"os": "linux"},
 			TaggedAddresses: map[string]api.ServiceAddress{"lan": {Address: "10.0.0.9", Port: 80}},
 			Weights:         &api.AgentWeights{Passing: 2, Warning: 1},
@@ -75,55 +75,55 @@ func TestAgentServicesAndChecks(t *testing.T) {
 			Checks: api.AgentServiceChecks{{CheckID: "tcp-" + a.name, TCP: a.ip + ":8500", Interval: "10s", Timeout: "1s"},
 				{CheckID: "h2-" + a.name, H2PING: a.ip + ":8500", Interval: "10s", Status: "passing", FailuresBeforeCritical: 1 << 20}},
 		}))
-		good(t, "ServiceRegisterOpts", true, ag.ServiceRegisterOpts(&api.AgentServiceRegistration{Name: "plain"}, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(context.Background())))
+		expect(t, "ServiceRegisterOpts", true, ag.ServiceRegisterOpts(&api.AgentServiceRegistration{Name: "plain"}, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(context.Background())))
 		services, err := ag.Services()
-		good(t, "Services", services[id] != nil && services[id].Port == 80 && services[id].Weights.Passing == 2, err)
+		expect(t, "Services", services[id] != nil && services[id].Port == 80 && services[id].Weights.Passing == 2, err)
 		services, err = ag.ServicesWithFilter(`"v1" in Tags`)
-		good(t, "ServicesWithFilter", len(services) == 1, err)
+		expect(t, "ServicesWithFilter", len(services) == 1, err)
 		s, meta, err := ag.Service(id, nil)
-		if good(t, "Service", s != nil && s.Meta["os"] == "linux" && s.ContentHash != "", err) {
-			good(t, "Service hash", meta.LastContentHash == s.ContentHash, nil)
+		if expect(t, "Service", s != nil && s.Meta["os"] == "linux" && s.ContentHash != "", err) {
+			expect(t, "Service hash", meta.LastContentHash == s.ContentHash, nil)
 			again, _, err := ag.Service(id, &api.QueryOptions{WaitHash: s.ContentHash, WaitTime: 100 * time.Millisecond})
-			good(t, "Service that waits", again != nil && again.ContentHash == s.ContentHash, err)
+			expect(t, "Service that waits", again != nil && again.ContentHash == s.ContentHash, err)
 		}
-		good(t, "CheckRegister", true, ag.CheckRegister(&api.AgentCheckRegistration{ID: "mem", Name: "memory", Notes: "n", AgentServiceCheck: api.AgentServiceCheck{TTL: "60s"}}))
-		good(t, "PassTTL", true, ag.PassTTL("service:"+id+":1", "fine"))
-		good(t, "WarnTTL", true, ag.WarnTTL("mem", "so so"))
-		good(t, "FailTTL", true, ag.FailTTL("mem", "bad"))
-		good(t, "UpdateTTL", true, ag.UpdateTTL("mem", "out", "warning"))
+		expect(t, "CheckRegister", true, ag.CheckRegister(&api.AgentCheckRegistration{ID: "mem", Name: "memory", Notes: "n", AgentServiceCheck: api.AgentServiceCheck{TTL: "60s"}}))
+		expect(t, "PassTTL", true, ag.PassTTL("service:"+id+":1", "fine"))
+		expect(t, "WarnTTL", true, ag.WarnTTL("mem", "so so"))
+		expect(t, "FailTTL", true, ag.FailTTL("mem", "bad"))
+		expect(t, "UpdateTTL", true, ag.UpdateTTL("mem", "out", "warning"))
 		checks, err := ag.Checks()
-		good(t, "Checks", checks["mem"] != nil && checks["mem"].Status == "warning" && checks["mem"].Output == "out" && checks["mem"].Notes == "n", err)
+		expect(t, "Checks", checks["mem"] != nil && checks["mem"].Status == "warning" && checks["mem"].Output == "out" && checks["mem"].Notes == "n", err)
 		checks, err = ag.ChecksWithFilter(`Status == "warning"`)
-		good(t, "ChecksWithFilter", len(checks) == 1, err)
+		expect(t, "ChecksWithFilter", len(checks) == 1, err)
 
-		good(t, "EnableServiceMaintenance", true, ag.EnableServiceMaintenance(id, "why"))
+		expect(t, "EnableServiceMaintenance", true, ag.EnableServiceMaintenance(id, "why"))
 		status, info, err := ag.AgentHealthServiceByID(id)
-		good(t, "AgentHealthServiceByID", status == api.HealthCritical && info != nil && info.AggregatedStatus == api.HealthMaint && info.Service.ID == id, err)
-		good(t, "DisableServiceMaintenance", true, ag.DisableServiceMaintenance(id))
+		expect(t, "AgentHealthServiceByID", status == api.HealthCritical && info != nil && info.AggregatedStatus == api.HealthMaint && info.Service.ID == id, err)
+		expect(t, "DisableServiceMaintenance", true, ag.DisableServiceMaintenance(id))
 		status, infos, err := ag.AgentHealthServiceByName(service)
-		good(t, "AgentHealthServiceByName "+status, len(infos) == 1, err)
-		good(t, "EnableNodeMaintenance", true, ag.EnableNodeMaintenance("why"))
-		good(t, "DisableNodeMaintenance", true, ag.DisableNodeMaintenance())
+		expect(t, "AgentHealthServiceByName "+status, len(infos) == 1, err)
+		expect(t, "EnableNodeMaintenance", true, ag.EnableNodeMaintenance("why"))
+		expect(t, "DisableNodeMaintenance", true, ag.DisableNodeMaintenance())
 
-		soon(t, "the service in the catalog", func() error {
+		eventually(t, "the service in the catalog", func() error {
 			list, _, err := c.Health().Service(service, "v1", false, nil)
 			if err == nil && len(list) != 1 {
 				err = fmt.Errorf("%d instances", len(list))
 			}
 			return err
 		})
-		good(t, "CheckDeregister", true, ag.CheckDeregister("mem"))
-		good(t, "ServiceDeregister", true, ag.ServiceDeregister(id))
-		good(t, "ServiceDeregister", true, ag.ServiceDeregister("plain"))
-		good(t, "ServiceDeregister of nothing", ag.ServiceDeregister("nothing") != nil, nil)
+		expect(t, "CheckDeregister", true, ag.CheckDeregister("mem"))
+		expect(t, "ServiceDeregister", true, ag.ServiceDeregister(id))
+		expect(t, "ServiceDeregister", true, ag.ServiceDeregister("plain"))
+		expect(t, "ServiceDeregister of nothing", ag.ServiceDeregister("nothing") != nil, nil)
 	})
 }
 
 func TestEvents(t *testing.T) {
-	each(t, func(t *testing.T, a *agent, c *api.Client) {
+	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
 		id, _, err := c.Event().Fire(&api.UserEvent{Name: "conf-" + a.name, Payload: []byte("x"), NodeFilter: a.name}, nil)
-		good(t, "Fire", id != "", err)
-		soon(t, "List", func() error {
+		expect(t, "Fire", id != "", err)
+		eventually(t, "List", func() error {
 			list, meta, err := c.Event().List("conf-"+a.name, nil)
 			if err == nil && (len(list) != 1 || list[0].ID != id || string(list[0].Payload) != "x" || meta.LastIndex != c.Event().IDToIndex(id)) {
 				err = fmt.Errorf("%d events, index %d, want %d", len(list), meta.LastIndex, c.Event().IDToIndex(id))
@@ -134,26 +134,26 @@ func TestEvents(t *testing.T) {
 }
 
 func TestOperatorSnapshotAndStatus(t *testing.T) {
-	each(t, func(t *testing.T, a *agent, c *api.Client) {
+	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
 		op := c.Operator()
 		leader, err := c.Status().Leader()
-		good(t, "Leader", strings.HasSuffix(leader, ":8300"), err)
+		expect(t, "Leader", strings.HasSuffix(leader, ":8300"), err)
 		peers, err := c.Status().Peers()
-		good(t, "Peers", len(peers) == 3, err)
+		expect(t, "Peers", len(peers) == 3, err)
 		_, _, err = c.ACL().TokenReadSelf(nil)
-		good(t, "TokenReadSelf where access control is off", err != nil && strings.Contains(err.Error(), "401 (ACL support disabled)"), nil)
+		expect(t, "TokenReadSelf where access control is off", err != nil && strings.Contains(err.Error(), "401 (ACL support disabled)"), nil)
 		raft, err := op.RaftGetConfiguration(nil)
-		good(t, "RaftGetConfiguration", raft != nil && len(raft.Servers) == 3 && slices.ContainsFunc(raft.Servers, func(s *api.RaftServer) bool { return s.Leader && s.Voter && s.Node != "" }), err)
-		good(t, "RaftRemovePeerByAddress of nobody", op.RaftRemovePeerByAddress("10.9.9.9:8300", nil) != nil, nil)
-		good(t, "RaftRemovePeerByID of nobody", op.RaftRemovePeerByID("nobody", nil) != nil, nil)
+		expect(t, "RaftGetConfiguration", raft != nil && len(raft.Servers) == 3 && slices.ContainsFunc(raft.Servers, func(s *api.RaftServer) bool { return s.Leader && s.Voter && s.Node != "" }), err)
+		expect(t, "RaftRemovePeerByAddress of nobody", op.RaftRemovePeerByAddress("10.9.9.9:8300", nil) != nil, nil)
+		expect(t, "RaftRemovePeerByID of nobody", op.RaftRemovePeerByID("nobody", nil) != nil, nil)
 		auto, err := op.AutopilotGetConfiguration(nil)
-		if good(t, "AutopilotGetConfiguration", auto != nil && auto.LastContactThreshold != nil, err) {
+		if expect(t, "AutopilotGetConfiguration", auto != nil && auto.LastContactThreshold != nil, err) {
 			auto.MaxTrailingLogs++
 			ok, err := op.AutopilotCASConfiguration(auto, nil)
-			good(t, "AutopilotCASConfiguration", ok, err)
-			good(t, "AutopilotSetConfiguration", true, op.AutopilotSetConfiguration(auto, nil))
+			expect(t, "AutopilotCASConfiguration", ok, err)
+			expect(t, "AutopilotSetConfiguration", true, op.AutopilotSetConfiguration(auto, nil))
 		}
-		soon(t, "AutopilotServerHealth", func() error {
+		eventually(t, "AutopilotServerHealth", func() error {
 			h, err := op.AutopilotServerHealth(nil)
 			if err == nil && (!h.Healthy || h.FailureTolerance != 1 || len(h.Servers) != 3) {
 				err = fmt.Errorf("%+v", h)
@@ -161,30 +161,30 @@ func TestOperatorSnapshotAndStatus(t *testing.T) {
 			return err
 		})
 		state, err := op.AutopilotState(nil)
-		good(t, "AutopilotState", state != nil && len(state.Servers) == 3 && state.Leader != "" && len(state.Voters) == 3, err)
+		expect(t, "AutopilotState", state != nil && len(state.Servers) == 3 && state.Leader != "" && len(state.Voters) == 3, err)
 		_, err = op.KeyringList(nil)
-		good(t, "KeyringList without encryption: "+fmt.Sprint(err), err == nil || says(err, "encrypt") || says(err, "eyring"), nil)
+		expect(t, "KeyringList without encryption: "+fmt.Sprint(err), err == nil || errContains(err, "encrypt") || errContains(err, "eyring"), nil)
 		usage, _, err := op.Usage(nil)
-		good(t, "Usage", usage != nil, err)
+		expect(t, "Usage", usage != nil, err)
 
-		before := "snap/" + a.name
-		_, err = c.KV().Put(&api.KVPair{Key: before}, nil)
-		good(t, "Put", true, err)
+		key := "snap/" + a.name
+		_, err = c.KV().Put(&api.KVPair{Key: key}, nil)
+		expect(t, "Put", true, err)
 		r, meta, err := c.Snapshot().Save(nil)
-		if !good(t, "Save", r != nil && meta.LastIndex > 0, err) {
+		if !expect(t, "Save", r != nil && meta.LastIndex > 0, err) {
 			return
 		}
 		defer r.Close()
 		saved, err := io.ReadAll(r)
-		good(t, "Save", len(saved) > 0, err)
-		_, err = c.KV().Delete(before, nil)
-		good(t, "Delete", true, err)
-		good(t, "Restore", true, c.Snapshot().Restore(nil, strings.NewReader(string(saved))))
-		pair, _, err := c.KV().Get(before, nil)
-		good(t, "Restore brought the key back", pair != nil, err)
+		expect(t, "Save", len(saved) > 0, err)
+		_, err = c.KV().Delete(key, nil)
+		expect(t, "Delete", true, err)
+		expect(t, "Restore", true, c.Snapshot().Restore(nil, strings.NewReader(string(saved))))
+		pair, _, err := c.KV().Get(key, nil)
+		expect(t, "Restore brought the key back", pair != nil, err)
 		if a == agents[2] {
 			lt, err := op.RaftLeaderTransfer("", nil)
-			good(t, "RaftLeaderTransfer", lt != nil && lt.Success, err)
+			expect(t, "RaftLeaderTransfer", lt != nil && lt.Success, err)
 		}
 	})
 }

@@ -12,10 +12,10 @@ import (
 // module comes without them.
 func writeCertificates(t *testing.T, dir string) {
 	t.Helper()
-	made := t.TempDir()
+	srcDir := t.TempDir()
 	for _, line := range []string{"tls ca create", "tls cert create -server -additional-dnsname=consul.test", "tls cert create -cli"} {
 		c := exec.Command(agents[0].cmd.Path, strings.Fields(line)...)
-		c.Dir = made
+		c.Dir = srcDir
 		if out, err := c.CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v\n%s", line, err, out)
 		}
@@ -32,7 +32,7 @@ func writeCertificates(t *testing.T, dir string) {
 			if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 				t.Fatal(err)
 			}
-			if err := os.Link(filepath.Join(made, from), to); err != nil {
+			if err := os.Link(filepath.Join(srcDir, from), to); err != nil {
 				t.Fatal(err)
 			}
 		}

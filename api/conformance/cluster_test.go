@@ -55,11 +55,11 @@ func startCluster(dir string) error {
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %v\n%s", err, out)
 	}
-	net := fmt.Sprintf("127.%d.%d.", 220+os.Getpid()%30, os.Getpid()/30%250) // no other test uses it
+	subnet := fmt.Sprintf("127.%d.%d.", 220+os.Getpid()%30, os.Getpid()/30%250) // no other test uses it
 	for i, name := range []string{"s1", "s2", "s3", "client"} {
-		a := &agent{name: name, ip: fmt.Sprint(net, i+1)}
+		a := &agent{name: name, ip: fmt.Sprint(subnet, i+1)}
 		args := []string{"agent", "-node=" + name, "-bind=" + a.ip, "-client=" + a.ip,
-			"-data-dir=" + filepath.Join(dir, name), "-retry-join=" + net + "1", "-retry-interval=1s"}
+			"-data-dir=" + filepath.Join(dir, name), "-retry-join=" + subnet + "1", "-retry-interval=1s"}
 		if name != "client" {
 			args = append(args, "-server", "-bootstrap-expect=3")
 		}
@@ -75,27 +75,27 @@ func startCluster(dir string) error {
 		}
 		agents = append(agents, a)
 	}
-	return settled()
+	return waitForCluster()
 }
 
-// settled waits until every agent knows the leader and all others, and all four
+// waitForCluster waits until every agent knows the leader and all others, and all four
 // nodes are in the catalog with their checks.
-func settled() error {
-	if err := poll(unsettled); err != nil {
-		return fmt.Errorf("the cluster has not settled in %v: %w", hang, err)
+func waitForCluster() error {
+	if err := poll(checkClusterReady); err != nil {
+		return fmt.Errorf("the cluster has not settled in %v: %w", waitTimeout, err)
 	}
 	return nil
 }
 
-// hang is how long a test waits for what must happen. It judges no speed: a busy
+// waitTimeout is how long a test waits for what must happen. It judges no speed: a busy
 // machine may take its time.
-const hang = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 // poll calls f until it returns nil, or returns what it returned last.
 func poll(f func() error) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.Now().Add(hang); ; <-tick.C {
+	for deadline := time.Now().Add(waitTimeout); ; <-tick.C {
 		err := f()
 		if err == nil || time.Now().After(deadline) {
 			return err
@@ -103,7 +103,7 @@ func poll(f func() error) error {
 	}
 }
 
-func unsettled() error {
+func checkClusterReady() error {
 	for _, a := range agents {
 		c, err := a.client()
 		if err != nil {
@@ -126,8 +126,8 @@ func (a *agent) client() (*api.Client, error) {
 	return api.NewClient(&api.Config{Address: a.ip + ":8500"})
 }
 
-// each runs a test through every agent. key is different for each.
-func each(t *testing.T, f func(t *testing.T, a *agent, c *api.Client)) {
+// forEachAgent runs a test through every agent. key is different for each.
+func forEachAgent(t *testing.T, f func(t *testing.T, a *agent, c *api.Client)) {
 	for _, a := range agents {
 		t.Run(a.name, func(t *testing.T) {
 			c, err := a.client()
@@ -139,24 +139,26 @@ func each(t *testing.T, f func(t *testing.T, a *agent, c *api.Client)) {
 	}
 }
 
-// good fails the test, which goes on, if there is an error or ok is not true.
-func good(t *testing.T, what string, ok bool, err error) bool {
+// expect fails the test, which goes on, if there is an error or ok is not true.
+func expect(t *testing.T, label string, ok bool, err error) bool {
 	t.Helper()
 	if err != nil {
-		t.Errorf("%s: %v", what, err)
+		t.Errorf("%s: %v", label, err)
 	} else if !ok {
-		t.Errorf("%s: the answer is wrong", what)
+		t.Errorf("%s: the answer is wrong", label)
 	}
 	return ok && err == nil
 }
 
-// soon waits until f returns nil, and fails with what it returned last.
-func soon(t *testing.T, what string, f func() error) {
+// eventually waits until f returns nil, and fails with what it returned last.
+func eventually(t *testing.T, label string, f func() error) {
 	t.Helper()
 	if err := poll(f); err != nil {
-		t.Errorf("%s: %v", what, err)
+		t.Errorf("%s: %v", label, err)
 	}
 }
 
-// says reports whether an error has a text in it.
-func says(err error, text string) bool { return err != nil && strings.Contains(err.Error(), text) }
+// errContains reports whether an error has a text in it.
+func errContains(err error, text string) bool {
+	return err != nil && strings.Contains(err.Error(), text)
+}

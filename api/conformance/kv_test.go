@@ -10,140 +10,140 @@ import (
 )
 
 func TestKV(t *testing.T) {
-	each(t, func(t *testing.T, a *agent, c *api.Client) {
+	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
 		kv, prefix := c.KV(), "kv/"+a.name+"/"
 		_, err := kv.Put(&api.KVPair{Key: prefix + "a", Value: []byte{0, 255}, Flags: 1 << 63}, nil)
-		good(t, "Put", true, err)
+		expect(t, "Put", true, err)
 		pair, meta, err := kv.Get(prefix+"a", nil)
-		good(t, "Get", err == nil && pair != nil && slices.Equal(pair.Value, []byte{0, 255}) && pair.Flags == 1<<63, err)
-		good(t, "QueryMeta", err == nil && meta.LastIndex >= pair.ModifyIndex && meta.KnownLeader, err)
-		none, meta, err := kv.Get(prefix+"none", nil)
-		good(t, "Get of nothing", none == nil && meta.LastIndex > 0, err)
+		expect(t, "Get", err == nil && pair != nil && slices.Equal(pair.Value, []byte{0, 255}) && pair.Flags == 1<<63, err)
+		expect(t, "QueryMeta", err == nil && meta.LastIndex >= pair.ModifyIndex && meta.KnownLeader, err)
+		missing, meta, err := kv.Get(prefix+"none", nil)
+		expect(t, "Get of nothing", missing == nil && meta.LastIndex > 0, err)
 		for mode, o := range map[string]*api.QueryOptions{"stale": {AllowStale: true}, "consistent": {RequireConsistent: true}} {
 			_, _, err = kv.Get(prefix+"a", o)
-			good(t, "Get "+mode, true, err)
+			expect(t, "Get "+mode, true, err)
 		}
 		ok, _, err := kv.CAS(&api.KVPair{Key: prefix + "a", Value: []byte("2"), ModifyIndex: 1}, nil)
-		good(t, "CAS of the past", !ok, err)
+		expect(t, "CAS of the past", !ok, err)
 		ok, _, err = kv.CAS(&api.KVPair{Key: prefix + "a", Value: []byte("2"), ModifyIndex: pair.ModifyIndex}, nil)
-		good(t, "CAS", ok, err)
+		expect(t, "CAS", ok, err)
 		ok, _, err = kv.CAS(&api.KVPair{Key: prefix + "b/c", Value: []byte("2")}, nil)
-		good(t, "CAS of nothing", ok, err)
+		expect(t, "CAS of nothing", ok, err)
 		keys, _, err := kv.Keys(prefix, "/", nil)
-		good(t, "Keys", slices.Equal(keys, []string{prefix + "a", prefix + "b/"}), err)
+		expect(t, "Keys", slices.Equal(keys, []string{prefix + "a", prefix + "b/"}), err)
 		list, meta, err := kv.List(prefix, nil)
-		good(t, "List", len(list) == 2, err)
+		expect(t, "List", len(list) == 2, err)
 
 		go func() { _, _ = kv.Put(&api.KVPair{Key: prefix + "new"}, nil) }()
 		list, _, err = kv.List(prefix, &api.QueryOptions{WaitIndex: meta.LastIndex, WaitTime: 10 * time.Second})
-		good(t, "blocking List", len(list) == 3, err)
+		expect(t, "blocking List", len(list) == 3, err)
 
 		ok, _, err = kv.DeleteCAS(&api.KVPair{Key: prefix + "a", ModifyIndex: 1}, nil)
-		good(t, "DeleteCAS", !ok, err)
+		expect(t, "DeleteCAS", !ok, err)
 		_, err = kv.Delete(prefix+"a", nil)
-		good(t, "Delete", true, err)
+		expect(t, "Delete", true, err)
 		_, err = kv.DeleteTree(prefix, nil)
-		good(t, "DeleteTree", true, err)
+		expect(t, "DeleteTree", true, err)
 		list, _, err = kv.List(prefix, nil)
-		good(t, "List after", len(list) == 0, err)
+		expect(t, "List after", len(list) == 0, err)
 	})
 }
 
 func TestSessionsHoldKeys(t *testing.T) {
-	each(t, func(t *testing.T, a *agent, c *api.Client) {
+	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
 		s, kv, key := c.Session(), c.KV(), "held/"+a.name
 		id, _, err := s.Create(&api.SessionEntry{Name: "mine", TTL: "10s", LockDelay: time.Millisecond, Behavior: api.SessionBehaviorDelete}, nil)
-		if !good(t, "Create", id != "", err) {
+		if !expect(t, "Create", id != "", err) {
 			return
 		}
 		e, _, err := s.Info(id, nil)
-		good(t, "Info", e != nil && e.Name == "mine" && e.TTL == "10s" && e.LockDelay == time.Millisecond && e.Node == a.name && slices.Equal(e.NodeChecks, []string{"serfHealth"}), err)
+		expect(t, "Info", e != nil && e.Name == "mine" && e.TTL == "10s" && e.LockDelay == time.Millisecond && e.Node == a.name && slices.Equal(e.NodeChecks, []string{"serfHealth"}), err)
 		e, _, err = s.Renew(id, nil)
-		good(t, "Renew", e != nil && e.ID == id, err)
-		on, _, err := s.Node(a.name, nil)
-		good(t, "Node", slices.ContainsFunc(on, func(e *api.SessionEntry) bool { return e.ID == id }), err)
+		expect(t, "Renew", e != nil && e.ID == id, err)
+		nodeSessions, _, err := s.Node(a.name, nil)
+		expect(t, "Node", slices.ContainsFunc(nodeSessions, func(e *api.SessionEntry) bool { return e.ID == id }), err)
 		all, _, err := s.List(nil)
-		good(t, "List", slices.ContainsFunc(all, func(e *api.SessionEntry) bool { return e.ID == id }), err)
+		expect(t, "List", slices.ContainsFunc(all, func(e *api.SessionEntry) bool { return e.ID == id }), err)
 
 		other, _, err := s.CreateNoChecks(&api.SessionEntry{}, nil)
-		good(t, "CreateNoChecks", other != "", err)
+		expect(t, "CreateNoChecks", other != "", err)
 		ok, _, err := kv.Acquire(&api.KVPair{Key: key, Value: []byte("x"), Session: id}, nil)
-		good(t, "Acquire", ok, err)
+		expect(t, "Acquire", ok, err)
 		ok, _, err = kv.Acquire(&api.KVPair{Key: key, Session: other}, nil)
-		good(t, "Acquire of what another holds", !ok, err)
+		expect(t, "Acquire of what another holds", !ok, err)
 		pair, _, err := kv.Get(key, nil)
-		good(t, "holder", pair != nil && pair.Session == id && pair.LockIndex == 1, err)
+		expect(t, "holder", pair != nil && pair.Session == id && pair.LockIndex == 1, err)
 		ok, _, err = kv.Release(&api.KVPair{Key: key, Session: other}, nil)
-		good(t, "Release of what another holds", !ok, err)
+		expect(t, "Release of what another holds", !ok, err)
 		ok, _, err = kv.Release(&api.KVPair{Key: key, Value: []byte("y"), Session: id}, nil)
-		good(t, "Release", ok, err)
+		expect(t, "Release", ok, err)
 		_, _, err = kv.Acquire(&api.KVPair{Key: key, Session: id}, nil)
-		good(t, "Acquire again", true, err)
+		expect(t, "Acquire again", true, err)
 		for _, id := range []string{id, other} {
 			_, err = s.Destroy(id, nil)
-			good(t, "Destroy", true, err)
+			expect(t, "Destroy", true, err)
 		}
 		pair, _, err = kv.Get(key, nil)
-		good(t, "the key of a session that deletes", pair == nil, err)
+		expect(t, "the key of a session that deletes", pair == nil, err)
 		e, _, err = s.Info(id, nil)
-		good(t, "Info of an ended session", e == nil, err)
+		expect(t, "Info of an ended session", e == nil, err)
 		e, _, err = s.Renew(id, nil)
-		good(t, "Renew of an ended session", e == nil, err)
+		expect(t, "Renew of an ended session", e == nil, err)
 		if err := s.RenewPeriodic("10s", id, nil, make(chan struct{})); err != api.ErrSessionExpired {
 			t.Errorf("RenewPeriodic of an ended session: %v", err)
 		}
 		_, _, err = kv.Acquire(&api.KVPair{Key: key, Session: id}, nil)
-		good(t, "Acquire with an ended session", says(err, "invalid session"), nil)
+		expect(t, "Acquire with an ended session", errContains(err, "invalid session"), nil)
 	})
 }
 
 func TestLocks(t *testing.T) {
-	each(t, func(t *testing.T, a *agent, c *api.Client) {
+	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
 		l, err := c.LockOpts(&api.LockOptions{Key: "lock/" + a.name, Value: []byte(a.name), SessionTTL: "10s", MonitorRetries: 3})
-		good(t, "LockOpts", true, err)
+		expect(t, "LockOpts", true, err)
 		lost, err := l.Lock(nil)
-		if !good(t, "Lock", lost != nil, err) {
+		if !expect(t, "Lock", lost != nil, err) {
 			return
 		}
 		second, _ := c.LockOpts(&api.LockOptions{Key: "lock/" + a.name, LockTryOnce: true, LockWaitTime: 100 * time.Millisecond})
 		ch, err := second.Lock(nil)
-		good(t, "Lock of what another holds", ch == nil, err)
-		good(t, "Destroy in use", second.Destroy() == api.ErrLockInUse, nil)
-		good(t, "Unlock", true, l.Unlock())
+		expect(t, "Lock of what another holds", ch == nil, err)
+		expect(t, "Destroy in use", second.Destroy() == api.ErrLockInUse, nil)
+		expect(t, "Unlock", true, l.Unlock())
 		<-lost
 		ch, err = second.Lock(nil)
-		good(t, "Lock after", ch != nil, err)
-		good(t, "Unlock", true, second.Unlock())
-		good(t, "Destroy", true, l.Destroy())
-		if key, err := c.LockKey("lock/" + a.name); good(t, "LockKey", err == nil, err) {
+		expect(t, "Lock after", ch != nil, err)
+		expect(t, "Unlock", true, second.Unlock())
+		expect(t, "Destroy", true, l.Destroy())
+		if key, err := c.LockKey("lock/" + a.name); expect(t, "LockKey", err == nil, err) {
 			_, err := key.Lock(nil)
-			good(t, "Lock", true, err)
+			expect(t, "Lock", true, err)
 			_, err = c.KV().DeleteTree("lock/"+a.name, nil)
-			good(t, "DeleteTree", true, err)
+			expect(t, "DeleteTree", true, err)
 		}
 
 		sem, err := c.SemaphorePrefix("sem/"+a.name, 2)
-		good(t, "SemaphorePrefix", true, err)
+		expect(t, "SemaphorePrefix", true, err)
 		lost, err = sem.Acquire(nil)
-		good(t, "Acquire", lost != nil, err)
+		expect(t, "Acquire", lost != nil, err)
 		two, err := c.SemaphoreOpts(&api.SemaphoreOptions{Prefix: "sem/" + a.name, Limit: 2, SessionTTL: "10s"})
-		good(t, "SemaphoreOpts", true, err)
+		expect(t, "SemaphoreOpts", true, err)
 		_, err = two.Acquire(nil)
-		good(t, "Acquire of the second slot", true, err)
+		expect(t, "Acquire of the second slot", true, err)
 		three, _ := c.SemaphoreOpts(&api.SemaphoreOptions{Prefix: "sem/" + a.name, Limit: 2, SemaphoreTryOnce: true, SemaphoreWaitTime: 100 * time.Millisecond})
 		ch, err = three.Acquire(nil)
-		good(t, "Acquire of a third slot", ch == nil, err)
-		good(t, "Release", true, sem.Release())
-		good(t, "Release", true, two.Release())
-		good(t, "Destroy", true, two.Destroy())
+		expect(t, "Acquire of a third slot", ch == nil, err)
+		expect(t, "Release", true, sem.Release())
+		expect(t, "Release", true, two.Release())
+		expect(t, "Destroy", true, two.Destroy())
 	})
 }
 
 func TestTxn(t *testing.T) {
-	each(t, func(t *testing.T, a *agent, c *api.Client) {
+	forEachAgent(t, func(t *testing.T, a *agent, c *api.Client) {
 		key, node := "txn/"+a.name, "txn-"+a.name
 		session, _, err := c.Session().CreateNoChecks(&api.SessionEntry{TTL: "10s"}, nil)
-		good(t, "session", true, err)
+		expect(t, "session", true, err)
 		ok, resp, _, err := c.Txn().Txn(api.TxnOps{
 			{KV: &api.KVTxnOp{Verb: api.KVSet, Key: key, Value: []byte("1"), Flags: 7}},
 			{KV: &api.KVTxnOp{Verb: api.KVLock, Key: key, Value: []byte("2"), Session: session}},
@@ -159,9 +159,9 @@ func TestTxn(t *testing.T) {
 			{Service: &api.ServiceTxnOp{Verb: api.ServiceGet, Node: node, Service: api.AgentService{ID: "w1"}}},
 			{Check: &api.CheckTxnOp{Verb: api.CheckGet, Check: api.HealthCheck{Node: node, CheckID: "c1"}}},
 		}, nil)
-		if good(t, "Txn", ok, err) {
+		if expect(t, "Txn", ok, err) {
 			last := resp.Results[len(resp.Results)-3:]
-			good(t, "Results", last[0].Node.Node == node && last[0].Node.Meta["a"] == "b" && last[1].Service.Port == 80 && last[2].Check.Status == "passing", nil)
+			expect(t, "Results", last[0].Node.Node == node && last[0].Node.Meta["a"] == "b" && last[1].Service.Port == 80 && last[2].Check.Status == "passing", nil)
 		} else if resp != nil {
 			for _, e := range resp.Errors {
 				t.Logf("operation %d: %s", e.OpIndex, e.What)
@@ -172,28 +172,28 @@ func TestTxn(t *testing.T) {
 			{KV: &api.KVTxnOp{Verb: api.KVCAS, Key: key, Index: 1}},
 			{Node: &api.NodeTxnOp{Verb: api.NodeDelete, Node: api.Node{Node: "no-" + node}}},
 		}, nil)
-		good(t, "Txn that rolls back", !ok && len(resp.Errors) > 0 && resp.Errors[0].OpIndex == 1 && len(resp.Results) == 0, err)
+		expect(t, "Txn that rolls back", !ok && len(resp.Errors) > 0 && resp.Errors[0].OpIndex == 1 && len(resp.Results) == 0, err)
 		pair, _, err := c.KV().Get(key, nil)
-		if !good(t, "Txn rolled back", pair != nil && string(pair.Value) == "2", err) {
+		if !expect(t, "Txn rolled back", pair != nil && string(pair.Value) == "2", err) {
 			return
 		}
 		ok, kvResp, _, err := c.KV().Txn(api.KVTxnOps{{Verb: api.KVGet, Key: key}, {Verb: api.KVCheckIndex, Key: key, Index: pair.ModifyIndex}, {Verb: api.KVDelete, Key: key}}, nil)
-		good(t, "KV Txn", ok && len(kvResp.Results) > 0 && string(kvResp.Results[0].Value) == "2", err)
+		expect(t, "KV Txn", ok && len(kvResp.Results) > 0 && string(kvResp.Results[0].Value) == "2", err)
 		ok, _, _, err = c.Txn().Txn(api.TxnOps{
 			{Check: &api.CheckTxnOp{Verb: api.CheckDelete, Check: api.HealthCheck{Node: node, CheckID: "c1"}}},
 			{Service: &api.ServiceTxnOp{Verb: api.ServiceDelete, Node: node, Service: api.AgentService{ID: "w1"}}},
 			{Node: &api.NodeTxnOp{Verb: api.NodeDelete, Node: api.Node{Node: node}}},
 		}, nil)
-		good(t, "Txn of deletes", ok, err)
+		expect(t, "Txn of deletes", ok, err)
 		_, err = c.Session().Destroy(session, nil)
-		good(t, "Destroy", true, err)
+		expect(t, "Destroy", true, err)
 		_, _, _, err = c.Txn().Txn(make(api.TxnOps, 0), nil)
-		good(t, "empty Txn", true, err)
+		expect(t, "empty Txn", true, err)
 		many := api.TxnOps{}
 		for i := range 129 {
 			many = append(many, &api.TxnOp{KV: &api.KVTxnOp{Verb: api.KVGet, Key: fmt.Sprint(i)}})
 		}
 		_, _, _, err = c.Txn().Txn(many, nil)
-		good(t, "a Txn of 129", err != nil, nil)
+		expect(t, "a Txn of 129", err != nil, nil)
 	})
 }

@@ -27,7 +27,7 @@ func TestLibrary(t *testing.T) {
 	dir := t.TempDir()
 	copyModule(t, libraryModule, filepath.Join(dir, "api")) // its go.mod looks for the helper in ../sdk
 	copyModule(t, helperModule, filepath.Join(dir, "sdk"))
-	adaptHelper(t, filepath.Join(dir, "sdk", "testutil"))
+	patchHelper(t, filepath.Join(dir, "sdk", "testutil"))
 	writeCertificates(t, filepath.Join(dir, "test"))
 	if err := os.Symlink(agents[0].cmd.Path, filepath.Join(dir, "consul")); err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestLibrary(t *testing.T) {
 		c.Env = append(os.Environ(), "GOFLAGS=-mod=mod "+os.Getenv("GOFLAGS"), "TMPDIR="+dir, "PATH="+dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 		// Go's client for HTTP/2 sometimes loses the TLS alert that one test expects.
 		c.Env = append(c.Env, "GODEBUG=http2client=0")
-		c.SysProcAttr, c.WaitDelay = &syscall.SysProcAttr{Setpgid: true}, hang
+		c.SysProcAttr, c.WaitDelay = &syscall.SysProcAttr{Setpgid: true}, waitTimeout
 		out, err := c.CombinedOutput()
 		if c.Process != nil {
 			_ = syscall.Kill(-c.Process.Pid, syscall.SIGKILL) // a test that panics leaves agents behind
@@ -49,9 +49,9 @@ func TestLibrary(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	list, err := run("./tests", "-test.list=^Test")
-	open := slices.DeleteFunc(strings.Fields(list), regexp.MustCompile(leftOut(t)).MatchString)
-	if err != nil || len(open) < 100 {
-		t.Fatalf("%d tests, %v\n%s", len(open), err, list)
+	pending := slices.DeleteFunc(strings.Fields(list), regexp.MustCompile(skipPattern(t)).MatchString)
+	if err != nil || len(pending) < 100 {
+		t.Fatalf("%d tests, %v\n%s", len(pending), err, list)
 	}
 	// failures runs tests in one process and returns those that did not pass.
 	failures := func(names ...string) ([]string, string) {
@@ -61,7 +61,7 @@ func TestLibrary(t *testing.T) {
 		}), out
 	}
 	retried := listedTests(t, "retried.txt")
-	once := slices.DeleteFunc(open, func(name string) bool { return slices.Contains(retried, name) })
+	once := slices.DeleteFunc(pending, func(name string) bool { return slices.Contains(retried, name) })
 	if failed, out := failures(once...); len(failed) > 0 {
 		t.Errorf("%v did not pass:\n%s", failed, out)
 	}
@@ -92,8 +92,8 @@ func copyModule(t *testing.T, module, to string) {
 	}
 }
 
-// adaptHelper changes what the helper waits for. The tests stay as they are.
-func adaptHelper(t *testing.T, dir string) {
+// patchHelper changes what the helper waits for. The tests stay as they are.
+func patchHelper(t *testing.T, dir string) {
 	// It does not wait for the certificates of the service mesh.
 	insertAfter(t, dir+"/server.go", "WaitForActiveCARoot(t testing.TB) {", "if t != nil { return }")
 	// On a busy machine, an agent may need more than two seconds to start, and a
@@ -103,26 +103,26 @@ func adaptHelper(t *testing.T, dir string) {
 }
 
 // insertAfter adds a text to a file, behind the first occurrence of mark.
-func insertAfter(t *testing.T, file, mark, text string) {
+func insertAfter(t *testing.T, file, marker, text string) {
 	t.Helper()
 	b, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, after, found := strings.Cut(string(b), mark)
+	before, after, found := strings.Cut(string(b), marker)
 	if !found {
-		t.Fatalf("%s has no %s", file, mark)
+		t.Fatalf("%s has no %s", file, marker)
 	}
 	if err := os.Chmod(file, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(file, []byte(before+mark+text+after), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(before+marker+text+after), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// leftOut returns the expression for the tests that leftout.txt names.
-func leftOut(t *testing.T) string {
+// skipPattern returns the expression for the tests that leftout.txt names.
+func skipPattern(t *testing.T) string {
 	return "^(" + strings.Join(listedTests(t, "leftout.txt"), "|") + ")"
 }
 

@@ -13,11 +13,11 @@ import (
 	"praetor/api/client"
 )
 
-// holding is a lock or a slot that is held: whether it certainly is still, and how to
+// heldLock is a lock or a slot that is held: whether it certainly is still, and how to
 // give it up. The key is removed then if nobody uses it, which others have to cope with.
-type holding struct {
-	held   func() bool
-	giveUp func() error
+type heldLock struct {
+	held    func() bool
+	release func() error
 }
 
 // TestLocksOfBothLibraries lets four who use HashiCorp's library and four who use
@@ -26,54 +26,54 @@ type holding struct {
 func TestLocksOfBothLibraries(t *testing.T) {
 	for _, slots := range []int{1, 2} {
 		t.Run(fmt.Sprint(slots, " at once"), func(t *testing.T) {
-			var all sync.WaitGroup
-			var room room
-			const turnsEach = 12
+			var wg sync.WaitGroup
+			var section criticalSection
+			const acquisitionsPerClient = 12
 			for _, a := range agents {
-				consuls, err := a.client()
-				good(t, "NewClient", true, err)
-				own, err := client.New(client.Config{Address: a.ip + ":8500"})
-				good(t, "New", true, err)
-				for _, take := range []func() (*holding, error){
-					func() (*holding, error) { return takeConsuls(consuls, slots) },
-					func() (*holding, error) { return takeOwn(own, slots) },
+				consulClient, err := a.client()
+				expect(t, "NewClient", true, err)
+				praetorClient, err := client.New(client.Config{Address: a.ip + ":8500"})
+				expect(t, "New", true, err)
+				for _, acquire := range []func() (*heldLock, error){
+					func() (*heldLock, error) { return acquireWithConsul(consulClient, slots) },
+					func() (*heldLock, error) { return acquireWithPraetor(praetorClient, slots) },
 				} {
-					all.Go(func() {
-						for done := 0; done < turnsEach; {
-							h, err := take()
-							if !good(t, "take "+a.name, true, err) {
+					wg.Go(func() {
+						for done := 0; done < acquisitionsPerClient; {
+							h, err := acquire()
+							if !expect(t, "take "+a.name, true, err) {
 								return
 							}
-							if room.enter(h) {
+							if section.enter(h) {
 								done++
 							}
-							_, err = consuls.KV().Put(&api.KVPair{Key: "mixed-work/" + a.name}, nil) // takes its time
-							good(t, "Put", true, err)
-							room.leave(h)
-							good(t, "give up "+a.name, true, h.giveUp())
+							_, err = consulClient.KV().Put(&api.KVPair{Key: "mixed-work/" + a.name}, nil) // takes its time
+							expect(t, "Put", true, err)
+							section.leave(h)
+							expect(t, "give up "+a.name, true, h.release())
 						}
 					})
 				}
 			}
-			all.Wait()
-			t.Logf("%d turns, at most %d at once", room.turns, room.most)
-			if want := 2 * len(agents) * turnsEach; room.most > slots || room.turns != want {
-				t.Errorf("%d were inside at once, and %d may; %d turns, want %d", room.most, slots, room.turns, want)
+			wg.Wait()
+			t.Logf("%d turns, at most %d at once", section.acquisitions, section.maxHolders)
+			if want := 2 * len(agents) * acquisitionsPerClient; section.maxHolders > slots || section.acquisitions != want {
+				t.Errorf("%d were inside at once, and %d may; %d turns, want %d", section.maxHolders, slots, section.acquisitions, want)
 			}
 		})
 	}
 }
 
-// room is where the holders work.
-type room struct {
-	mu          sync.Mutex
-	inside      []*holding
-	most, turns int
+// criticalSection is where the holders work.
+type criticalSection struct {
+	mu                       sync.Mutex
+	inside                   []*heldLock
+	maxHolders, acquisitions int
 }
 
 // enter lets a holder in, and counts those who are inside and hold what they took: on a
 // busy machine one may have lost it and be on the way out. It reports whether h does.
-func (r *room) enter(h *holding) bool {
+func (r *criticalSection) enter(h *heldLock) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.inside = append(r.inside, h)
@@ -83,22 +83,22 @@ func (r *room) enter(h *holding) bool {
 			n++
 		}
 	}
-	r.most = max(r.most, n)
+	r.maxHolders = max(r.maxHolders, n)
 	if !h.held() {
 		return false
 	}
-	r.turns++
+	r.acquisitions++
 	return true
 }
 
-func (r *room) leave(h *holding) {
+func (r *criticalSection) leave(h *heldLock) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.inside = slices.DeleteFunc(r.inside, func(other *holding) bool { return other == h })
+	r.inside = slices.DeleteFunc(r.inside, func(other *heldLock) bool { return other == h })
 }
 
-func takeConsuls(c *api.Client, slots int) (*holding, error) {
-	h := &holding{}
+func acquireWithConsul(c *api.Client, slots int) (*heldLock, error) {
+	h := &heldLock{}
 	var lost <-chan struct{}
 	h.held = func() bool {
 		select {
@@ -113,8 +113,8 @@ func takeConsuls(c *api.Client, slots int) (*holding, error) {
 		if err == nil {
 			lost, err = s.Acquire(nil)
 		}
-		h.giveUp = func() error {
-			return unless(errors.Join(s.Release(), unless(s.Destroy(), api.ErrSemaphoreInUse)), api.ErrSemaphoreNotHeld)
+		h.release = func() error {
+			return ignoreErr(errors.Join(s.Release(), ignoreErr(s.Destroy(), api.ErrSemaphoreInUse)), api.ErrSemaphoreNotHeld)
 		}
 		return h, err
 	}
@@ -122,13 +122,13 @@ func takeConsuls(c *api.Client, slots int) (*holding, error) {
 	if err == nil {
 		lost, err = l.Lock(nil)
 	}
-	h.giveUp = func() error {
-		return unless(errors.Join(l.Unlock(), unless(l.Destroy(), api.ErrLockInUse)), api.ErrLockNotHeld)
+	h.release = func() error {
+		return ignoreErr(errors.Join(l.Unlock(), ignoreErr(l.Destroy(), api.ErrLockInUse)), api.ErrLockNotHeld)
 	}
 	return h, err
 }
 
-func takeOwn(c *client.Client, slots int) (*holding, error) {
+func acquireWithPraetor(c *client.Client, slots int) (*heldLock, error) {
 	ctx := context.Background()
 	var l *client.Lock
 	var err error
@@ -140,9 +140,9 @@ func takeOwn(c *client.Client, slots int) (*holding, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &holding{
+	return &heldLock{
 		held: func() bool { return l.Context().Err() == nil },
-		giveUp: func() error {
+		release: func() error {
 			if err := l.Unlock(ctx); err != nil && !errors.As(err, new(*client.LostError)) {
 				return err
 			}
@@ -151,8 +151,8 @@ func takeOwn(c *client.Client, slots int) (*holding, error) {
 	}, nil
 }
 
-// unless returns an error that is not the expected one.
-func unless(err, expected error) error {
+// ignoreErr returns an error that is not the expected one.
+func ignoreErr(err, expected error) error {
 	if errors.Is(err, expected) {
 		return nil
 	}

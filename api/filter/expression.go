@@ -29,31 +29,31 @@ type Expression struct{ root node }
 // gives the same expression.
 func (e *Expression) String() string {
 	var b strings.Builder
-	e.root.show(&b)
+	e.root.format(&b)
 	return b.String()
 }
 
-// node is a part of an expression: anyOf, allOf, negation, *quantifier or *match.
-type node interface{ show(*strings.Builder) }
+// node is a part of an expression: anyOf, andExpr, negation, *quantifier or *match.
+type node interface{ format(*strings.Builder) }
 
 type (
-	anyOf    []node // joined by or; at least two
-	allOf    []node // joined by and; at least two
-	negation struct{ of node }
+	orExpr   []node // joined by or; at least two
+	andExpr  []node // joined by and; at least two
+	negation struct{ operand node }
 )
 
 // match compares one field with a value.
 type match struct {
 	op       op
-	not      bool // the result is negated
-	path     []step
+	negated  bool // the result is negated
+	path     []segment
 	value    string // unused by isEmpty and ranges
 	valuePos int
 	body     func(one, key, value Field[*scope]) (test[*scope], error) // for ranges: returns the test of an element
 }
 
-// step is a name in a selector.
-type step struct {
+// segment is a name in a selector.
+type segment struct {
 	name string
 	pos  int
 }
@@ -62,53 +62,53 @@ type step struct {
 type op uint8
 
 const (
-	equal op = iota
-	contains
-	matches
-	isEmpty
-	ranges // applies a quantifier to the elements
+	opEqual op = iota
+	opContains
+	opMatches
+	opIsEmpty
+	opRange // applies a quantifier to the elements
 )
 
-func (a anyOf) show(b *strings.Builder) { showList(b, a, " or ") }
-func (a allOf) show(b *strings.Builder) { showList(b, a, " and ") }
+func (a orExpr) format(b *strings.Builder)  { formatList(b, a, " or ") }
+func (a andExpr) format(b *strings.Builder) { formatList(b, a, " and ") }
 
-func showList(b *strings.Builder, list []node, between string) {
+func formatList(b *strings.Builder, list []node, sep string) {
 	b.WriteByte('(')
 	for i, n := range list {
 		if i > 0 {
-			b.WriteString(between)
+			b.WriteString(sep)
 		}
-		n.show(b)
+		n.format(b)
 	}
 	b.WriteByte(')')
 }
 
-func (n negation) show(b *strings.Builder) {
+func (n negation) format(b *strings.Builder) {
 	b.WriteString("not ")
-	if _, ok := n.of.(*match); ok {
+	if _, ok := n.operand.(*match); ok {
 		b.WriteByte('(')
 		defer b.WriteByte(')')
 	}
-	n.of.show(b)
+	n.operand.format(b)
 }
 
-func (m *match) show(b *strings.Builder) {
+func (m *match) format(b *strings.Builder) {
 	selector, value, not := m.selector(), strconv.Quote(m.value), ""
-	if m.not {
+	if m.negated {
 		not = "not "
 	}
 	switch m.op {
-	case equal:
+	case opEqual:
 		sign := " == "
-		if m.not {
+		if m.negated {
 			sign = " != "
 		}
 		b.WriteString(selector + sign + value)
-	case contains:
+	case opContains:
 		b.WriteString(value + " " + not + "in " + selector)
-	case matches:
+	case opMatches:
 		b.WriteString(selector + " " + not + "matches " + value)
-	case isEmpty:
+	case opIsEmpty:
 		b.WriteString(selector + " is " + not + "empty")
 	}
 }
@@ -116,7 +116,7 @@ func (m *match) show(b *strings.Builder) {
 // selector returns the selector in dotted form. If this is impossible, or would
 // be read as an operator, it returns a JSON pointer.
 func (m *match) selector() string {
-	if !isWord(m.path[0].name) || len(m.path) == 1 && slices.Contains(verbs, m.path[0].name) {
+	if !isWord(m.path[0].name) || len(m.path) == 1 && slices.Contains(operatorWords, m.path[0].name) {
 		escape := strings.NewReplacer("~", "~0", "/", "~1")
 		var b strings.Builder
 		for _, s := range m.path {
@@ -128,7 +128,7 @@ func (m *match) selector() string {
 }
 
 // joinPath formats steps as a selector: a.b["c d"].
-func joinPath(path []step) string {
+func joinPath(path []segment) string {
 	var b strings.Builder
 	for i, s := range path {
 		switch {
@@ -145,7 +145,7 @@ func joinPath(path []step) string {
 
 func isWord(s string) bool {
 	for i := range len(s) {
-		if !(isLetter(s[i]) || i > 0 && inWord(s[i])) {
+		if !(isLetter(s[i]) || i > 0 && isWordChar(s[i])) {
 			return false
 		}
 	}
@@ -154,6 +154,6 @@ func isWord(s string) bool {
 
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' }
-func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
-func inWord(c byte) bool   { return isLetter(c) || isDigit(c) || c == '_' || c == '/' }
+func isLetter(c byte) bool   { return 'a' <= c|0x20 && c|0x20 <= 'z' }
+func isDigit(c byte) bool    { return '0' <= c && c <= '9' }
+func isWordChar(c byte) bool { return isLetter(c) || isDigit(c) || c == '_' || c == '/' }

@@ -29,7 +29,7 @@ type (
 	size struct{ Height int }
 )
 
-var animals = filter.Schema[animal]{
+var animalSchema = filter.Schema[animal]{
 	"Name":  filter.Text(func(a animal) string { return a.Name }),
 	"Legs":  filter.Number(func(a animal) int { return a.Legs }),
 	"Tame":  filter.Truth(func(a animal) bool { return a.Tame }),
@@ -66,7 +66,7 @@ func TestScripts(t *testing.T) {
 				}
 				return e.String()
 			}
-			keep, err := filter.New(c.Input, animals)
+			keep, err := filter.New(c.Input, animalSchema)
 			if err != nil {
 				return err.Error()
 			}
@@ -81,22 +81,22 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-func TestExpressionHasLimits(t *testing.T) {
-	deep := func(n int, open, end string) string {
+func TestParseEnforcesLimits(t *testing.T) {
+	nest := func(n int, open, end string) string {
 		return strings.Repeat(open, n) + "a is empty" + strings.Repeat(end, n)
 	}
 	for _, test := range []struct {
 		name, text string
 		ok         bool
 	}{
-		{"parentheses at the bound", deep(filter.MaxDepth, "(", ")"), true},
-		{"parentheses beyond it", deep(filter.MaxDepth+1, "(", ")"), false},
-		{"nots at the bound", deep(filter.MaxDepth, "not ", ""), true},
-		{"nots beyond it", deep(filter.MaxDepth+1, "not ", ""), false},
-		{"quantifiers at the bound", deep(filter.MaxQuantifiers, "any a as a { ", "}"), true},
-		{"quantifiers beyond it", deep(filter.MaxQuantifiers+1, "any a as a { ", "}"), false},
-		{"quantifiers one after the other", strings.Repeat("all a as b { b == 1 } and ", 9) + deep(1, "any a as a { ", "}"), true},
-		{"braces beyond parentheses", strings.Repeat("(", filter.MaxDepth) + deep(1, "any a as a {", "}") + strings.Repeat(")", filter.MaxDepth), false},
+		{"parentheses at the bound", nest(filter.MaxDepth, "(", ")"), true},
+		{"parentheses beyond it", nest(filter.MaxDepth+1, "(", ")"), false},
+		{"nots at the bound", nest(filter.MaxDepth, "not ", ""), true},
+		{"nots beyond it", nest(filter.MaxDepth+1, "not ", ""), false},
+		{"quantifiers at the bound", nest(filter.MaxQuantifiers, "any a as a { ", "}"), true},
+		{"quantifiers beyond it", nest(filter.MaxQuantifiers+1, "any a as a { ", "}"), false},
+		{"quantifiers one after the other", strings.Repeat("all a as b { b == 1 } and ", 9) + nest(1, "any a as a { ", "}"), true},
+		{"braces beyond parentheses", strings.Repeat("(", filter.MaxDepth) + nest(1, "any a as a {", "}") + strings.Repeat(")", filter.MaxDepth), false},
 		{"bytes at the bound", "a == `" + strings.Repeat("x", filter.MaxLength-7) + "`", true},
 		{"bytes beyond it", "a == `" + strings.Repeat("x", filter.MaxLength-6) + "`", false},
 	} {
@@ -119,8 +119,8 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		e, err := filter.Parse(text)
 		if err != nil {
-			if at := err.(*filter.Error).Position; at < 1 || at > len(text)+1 {
-				t.Fatalf("%q: the error is at %d: %v", text, at, err)
+			if pos := err.(*filter.Error).Position; pos < 1 || pos > len(text)+1 {
+				t.Fatalf("%q: the error is at %d: %v", text, pos, err)
 			}
 			return
 		}
@@ -151,11 +151,11 @@ func FuzzEvaluate(f *testing.F) {
 		f.Add(seed, "cat", "milk")
 	}
 	f.Fuzz(func(t *testing.T, text, name, food string) {
-		keep, err := filter.New(text, animals)
+		keep, err := filter.New(text, animalSchema)
 		if err != nil {
 			return
 		}
-		not, err := filter.New("not ("+text+")", animals)
+		not, err := filter.New("not ("+text+")", animalSchema)
 		if err != nil {
 			return // too long or too deep
 		}
@@ -168,7 +168,7 @@ func FuzzEvaluate(f *testing.F) {
 }
 
 func BenchmarkKeep(b *testing.B) {
-	keep, err := filter.New(`Meta.sound == meow and mouse in Foods or Young.Foods contains worm`, animals)
+	keep, err := filter.New(`Meta.sound == meow and mouse in Foods or Young.Foods contains worm`, animalSchema)
 	if err != nil {
 		b.Fatal(err)
 	}

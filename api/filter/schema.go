@@ -15,7 +15,7 @@ type Schema[T any] map[string]Field[T]
 // Field is a field of a T that can be selected. It turns a match into a test.
 // The steps of the match before at have led to this field. Text and the
 // functions below return fields.
-type Field[T any] func(m *match, at int) (test[T], error)
+type Field[T any] func(m *match, depth int) (test[T], error)
 
 // test is a compiled part of an expression. in is the scope of the surrounding
 // quantifiers, or nil.
@@ -40,21 +40,21 @@ func Compile[T any](e *Expression, fields Schema[T]) (func(T) bool, error) {
 func compile[T any](n node, fields Schema[T], bound *binding) (test[T], error) {
 	switch n := n.(type) {
 	case negation:
-		ok, err := compile(n.of, fields, bound)
+		ok, err := compile(n.operand, fields, bound)
 		return func(in *scope, v T) bool { return !ok(in, v) }, err
-	case anyOf:
+	case orExpr:
 		list, err := compileAll(n, fields, bound)
 		return func(in *scope, v T) bool {
 			return slices.ContainsFunc(list, func(ok test[T]) bool { return ok(in, v) })
 		}, err
-	case allOf:
+	case andExpr:
 		list, err := compileAll(n, fields, bound)
 		return func(in *scope, v T) bool {
 			return !slices.ContainsFunc(list, func(ok test[T]) bool { return !ok(in, v) })
 		}, err
 	case *quantifier:
 		over := *n.over
-		over.body = bodyOf(n, fields, bound)
+		over.body = bodyCompiler(n, fields, bound)
 		ok, err := compile(&over, fields, bound)
 		return func(in *scope, v T) bool {
 			if in == nil {
@@ -82,31 +82,31 @@ func compileAll[T any](list []node, fields Schema[T], bound *binding) ([]test[T]
 }
 
 // compile compiles a match with the field that the step at names.
-func (s Schema[T]) compile(m *match, at int) (test[T], error) {
+func (s Schema[T]) compile(m *match, depth int) (test[T], error) {
 	names := strings.Join(slices.Sorted(maps.Keys(s)), ", ")
-	if at == len(m.path) {
-		return nil, &Error{m.path[at-1].pos, fmt.Sprintf("expected one of the fields of %s: %s", joinPath(m.path), names)}
+	if depth == len(m.path) {
+		return nil, &Error{m.path[depth-1].pos, fmt.Sprintf("expected one of the fields of %s: %s", joinPath(m.path), names)}
 	}
-	field, ok := s[m.path[at].name]
+	field, ok := s[m.path[depth].name]
 	if !ok {
-		return nil, &Error{m.path[at].pos, fmt.Sprintf("expected one of the fields %s, found %q", names, m.path[at].name)}
+		return nil, &Error{m.path[depth].pos, fmt.Sprintf("expected one of the fields %s, found %q", names, m.path[depth].name)}
 	}
-	return field(m, at+1)
+	return field(m, depth+1)
 }
 
 // Text returns a field that contains a text.
 func Text[T any](get func(T) string) Field[T] {
-	return leaf(get, (*match).text)
+	return leaf(get, (*match).compileString)
 }
 
 // Number returns a field that contains a whole number.
 func Number[T any](get func(T) int) Field[T] {
 	return leaf(get, func(m *match) (func(int) bool, error) {
 		want, err := strconv.ParseInt(m.value, 0, 64)
-		if m.op == equal && err != nil {
+		if m.op == opEqual && err != nil {
 			return nil, &Error{m.valuePos, fmt.Sprintf("expected a whole number, found %q", m.value)}
 		}
-		return func(n int) bool { return int64(n) == want }, m.takes("a number", equal)
+		return func(n int) bool { return int64(n) == want }, m.requireOp("a number", opEqual)
 	})
 }
 
@@ -114,29 +114,29 @@ func Number[T any](get func(T) int) Field[T] {
 func Truth[T any](get func(T) bool) Field[T] {
 	return leaf(get, func(m *match) (func(bool) bool, error) {
 		want, err := strconv.ParseBool(m.value)
-		if m.op == equal && err != nil {
+		if m.op == opEqual && err != nil {
 			return nil, &Error{m.valuePos, fmt.Sprintf("expected true or false, found %q", m.value)}
 		}
-		return func(b bool) bool { return b == want }, m.takes("true or false", equal)
+		return func(b bool) bool { return b == want }, m.requireOp("true or false", opEqual)
 	})
 }
 
 // Texts returns a field that contains a list of texts.
 func Texts[T any](get func(T) []string) Field[T] {
-	return func(m *match, at int) (test[T], error) {
-		if m.op == ranges && at == len(m.path) {
+	return func(m *match, depth int) (test[T], error) {
+		if m.op == opRange && depth == len(m.path) {
 			return quantify(m, elements(get), Number(position), Text(Itself), false)
 		}
-		return leaf(get, (*match).texts)(m, at)
+		return leaf(get, (*match).compileStringList)(m, depth)
 	}
 }
 
-func (m *match) texts() (func([]string) bool, error) {
+func (m *match) compileStringList() (func([]string) bool, error) {
 	ok := func(list []string) bool { return slices.Contains(list, m.value) }
-	if m.op == isEmpty {
+	if m.op == opIsEmpty {
 		ok = func(list []string) bool { return len(list) == 0 }
 	}
-	return ok, m.takes("a list", contains, isEmpty)
+	return ok, m.requireOp("a list", opContains, opIsEmpty)
 }
 
 // elements returns an iterator over a list.
@@ -148,22 +148,22 @@ func position(i int) int { return i }
 
 // leaf returns a field that has no fields of its own.
 func leaf[T, V any](get func(T) V, compile func(*match) (func(V) bool, error)) Field[T] {
-	return func(m *match, at int) (test[T], error) {
-		if at < len(m.path) {
-			return nil, &Error{m.path[at].pos, fmt.Sprintf("expected an operator: %s has no fields", joinPath(m.path[:at]))}
+	return func(m *match, depth int) (test[T], error) {
+		if depth < len(m.path) {
+			return nil, &Error{m.path[depth].pos, fmt.Sprintf("expected an operator: %s has no fields", joinPath(m.path[:depth]))}
 		}
-		if m.op == ranges {
+		if m.op == opRange {
 			return nil, &Error{m.path[0].pos, fmt.Sprintf("expected a list or a map: %s has no elements", joinPath(m.path))}
 		}
 		ok, err := compile(m)
-		return func(_ *scope, v T) bool { return ok(get(v)) != m.not }, err
+		return func(_ *scope, v T) bool { return ok(get(v)) != m.negated }, err
 	}
 }
 
 // Struct returns a field that has fields of its own.
 func Struct[T, S any](get func(T) S, fields Schema[S]) Field[T] {
-	return func(m *match, at int) (test[T], error) {
-		ok, err := fields.compile(m, at)
+	return func(m *match, depth int) (test[T], error) {
+		ok, err := fields.compile(m, depth)
 		return func(in *scope, v T) bool { return ok(in, get(v)) }, err
 	}
 }
@@ -171,35 +171,35 @@ func Struct[T, S any](get func(T) S, fields Schema[S]) Field[T] {
 // Each returns a field that contains a list of structs. A match is true if it
 // is true for at least one of them.
 func Each[T, S any](get func(T) []S, fields Schema[S]) Field[T] {
-	return func(m *match, at int) (test[T], error) {
+	return func(m *match, depth int) (test[T], error) {
 		switch {
-		case at < len(m.path):
-			ok, err := fields.compile(m, at)
+		case depth < len(m.path):
+			ok, err := fields.compile(m, depth)
 			return func(in *scope, v T) bool {
 				return slices.ContainsFunc(get(v), func(s S) bool { return ok(in, s) })
 			}, err
-		case m.op == ranges:
+		case m.op == opRange:
 			return quantify(m, elements(get), Number(position), fields.compile, false)
 		}
-		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.not }, m.takes("a list of structs", isEmpty)
+		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.negated }, m.requireOp("a list of structs", opIsEmpty)
 	}
 }
 
 // Map returns a field that contains a map. value describes the values of the
 // map, as in Map(meta, Text(Itself)).
 func Map[T, V any](get func(T) map[string]V, value Field[V]) Field[T] {
-	return func(m *match, at int) (test[T], error) {
-		if at == len(m.path) {
-			return mapItself(m, get, value)
+	return func(m *match, depth int) (test[T], error) {
+		if depth == len(m.path) {
+			return compileWholeMap(m, get, value)
 		}
-		key := m.path[at].name
-		ok, err := value(m, at+1)
-		absent := (m.op == isEmpty) != m.not
+		key := m.path[depth].name
+		ok, err := value(m, depth+1)
+		ifMissing := (m.op == opIsEmpty) != m.negated
 		return func(in *scope, v T) bool {
-			if value, there := get(v)[key]; there {
+			if value, exists := get(v)[key]; exists {
 				return ok(in, value)
 			}
-			return absent
+			return ifMissing
 		}, err
 	}
 }
@@ -210,43 +210,43 @@ func Map[T, V any](get func(T) map[string]V, value Field[V]) Field[T] {
 func Sparse[T, V any](get func(T) map[string]V, keys []string, value Field[V]) Field[T] {
 	fields := Schema[T]{}
 	for _, key := range keys {
-		fields[key] = func(m *match, at int) (test[T], error) {
-			ok, err := value(m, at)
+		fields[key] = func(m *match, depth int) (test[T], error) {
+			ok, err := value(m, depth)
 			return func(in *scope, v T) bool { return ok(in, get(v)[key]) }, err
 		}
 	}
-	return func(m *match, at int) (test[T], error) {
-		if at == len(m.path) {
-			return mapItself(m, get, value)
+	return func(m *match, depth int) (test[T], error) {
+		if depth == len(m.path) {
+			return compileWholeMap(m, get, value)
 		}
-		return fields.compile(m, at)
+		return fields.compile(m, depth)
 	}
 }
 
-// mapItself returns the test of a match of the map itself, not of one of its
+// compileWholeMap returns the test of a match of the map itself, not of one of its
 // values.
-func mapItself[T, V any](m *match, get func(T) map[string]V, value Field[V]) (test[T], error) {
+func compileWholeMap[T, V any](m *match, get func(T) map[string]V, value Field[V]) (test[T], error) {
 	items := func(v T) func(yield func(string, V) bool) { return maps.All(get(v)) }
 	switch m.op {
-	case ranges:
+	case opRange:
 		return quantify(m, items, Text(Itself), value, true)
-	case isEmpty:
-		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.not }, nil
+	case opIsEmpty:
+		return func(_ *scope, v T) bool { return (len(get(v)) == 0) != m.negated }, nil
 	}
-	return func(_ *scope, v T) bool { _, there := get(v)[m.value]; return there != m.not }, m.takes("a map", contains, isEmpty)
+	return func(_ *scope, v T) bool { _, exists := get(v)[m.value]; return exists != m.negated }, m.requireOp("a map", opContains, opIsEmpty)
 }
 
 // Itself returns s. With Text it describes the texts in a Map.
 func Itself(s string) string { return s }
 
-// text returns the test of a text. The caller applies not.
-func (m *match) text() (func(string) bool, error) {
+// compileString returns the test of a text. The caller applies not.
+func (m *match) compileString() (func(string) bool, error) {
 	switch m.op {
-	case contains:
+	case opContains:
 		return func(s string) bool { return strings.Contains(s, m.value) }, nil
-	case isEmpty:
+	case opIsEmpty:
 		return func(s string) bool { return s == "" }, nil
-	case matches:
+	case opMatches:
 		re, err := regexp.Compile(m.value)
 		if err != nil {
 			return nil, &Error{m.valuePos, "expected a regular expression (RE2): " + err.Error()}
@@ -258,13 +258,13 @@ func (m *match) text() (func(string) bool, error) {
 
 // operators are the words of each operator, for the error about another one.
 var operators = [...]string{
-	equal: "==, !=", contains: "in, not in, contains, not contains",
-	matches: "matches, not matches", isEmpty: "is empty, is not empty",
+	opEqual: "==, !=", opContains: "in, not in, contains, not contains",
+	opMatches: "matches, not matches", opIsEmpty: "is empty, is not empty",
 }
 
-// takes returns an error if the kind of field does not support the operator of
+// requireOp returns an error if the kind of field does not support the operator of
 // m.
-func (m *match) takes(kind string, ops ...op) error {
+func (m *match) requireOp(kind string, ops ...op) error {
 	if slices.Contains(ops, m.op) {
 		return nil
 	}

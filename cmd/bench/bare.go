@@ -46,20 +46,20 @@ func serveBare(httpAddr, dnsAddr string) error {
 	return <-failed
 }
 
-// bareAnswer has the size of the answer to kv-get.
-var bareAnswer = fmt.Appendf(nil, `[{"LockIndex":0,"Key":"bench/kv/999","Flags":0,"Value":"%088d","CreateIndex":1000,"ModifyIndex":1000}]`, 0)
+// bareKV has the size of the answer to kv-get.
+var bareKV = fmt.Appendf(nil, `[{"LockIndex":0,"Key":"bench/kv/999","Flags":0,"Value":"%088d","CreateIndex":1000,"ModifyIndex":1000}]`, 0)
 
-// bareList has the size of the answer to health.
-var bareList = fmt.Appendf(nil, "[%04500d]", 0)
+// bareHealth has the size of the answer to health.
+var bareHealth = fmt.Appendf(nil, "[%04500d]", 0)
 
 func bareHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if strings.HasPrefix(r.URL.Path, "/v1/health/") {
-		w.Header().Set("Content-Length", strconv.Itoa(len(bareList)))
-		w.Write(bareList)
+		w.Header().Set("Content-Length", strconv.Itoa(len(bareHealth)))
+		w.Write(bareHealth)
 		return
 	}
-	w.Write(bareAnswer)
+	w.Write(bareKV)
 }
 
 // bareDNS answers like an agent, with all five instances, but does not look

@@ -17,9 +17,9 @@ const (
 // dnsTimeout is the time after which a question counts as lost.
 const dnsTimeout = 2 * time.Second
 
-// question returns the bytes of a question for name (RFC 1035, 4.1), with
+// dnsQuery returns the bytes of a question for name (RFC 1035, 4.1), with
 // EDNS0 (RFC 6891) for answers of up to 1232 bytes. The first two are its ID.
-func question(name string, qtype uint16) []byte {
+func dnsQuery(name string, qtype uint16) []byte {
 	b := []byte{0, 0, 1, 0, 0, 1, 0, 0, 0, 0, 0, 1} // recursion desired; one question, one OPT
 	for label := range strings.SplitSeq(name, ".") {
 		b = append(append(b, byte(len(label))), label...)
@@ -36,7 +36,7 @@ func dnsLoad(addr, name string, qtype uint16) opener {
 		if err != nil {
 			return nil, nil, err
 		}
-		q, answer := question(name, qtype), make([]byte, 4096)
+		q, resp := dnsQuery(name, qtype), make([]byte, 4096)
 		return func(next int) error {
 			binary.BigEndian.PutUint16(q, uint16(next))
 			if err := c.SetDeadline(time.Now().Add(dnsTimeout)); err != nil {
@@ -46,20 +46,20 @@ func dnsLoad(addr, name string, qtype uint16) opener {
 				return err
 			}
 			for {
-				n, err := c.Read(answer)
+				n, err := c.Read(resp)
 				if err != nil {
 					return err
 				}
-				if n >= 12 && answer[0] == q[0] && answer[1] == q[1] { // else it is a late answer to an earlier question
-					return checkAnswer(answer[:n])
+				if n >= 12 && resp[0] == q[0] && resp[1] == q[1] { // else it is a late answer to an earlier question
+					return checkDNSResponse(resp[:n])
 				}
 			}
 		}, c.Close, nil
 	}
 }
 
-// checkAnswer returns an error for an answer without records.
-func checkAnswer(b []byte) error {
+// checkDNSResponse returns an error for an answer without records.
+func checkDNSResponse(b []byte) error {
 	rcode, answers := b[3]&0xf, binary.BigEndian.Uint16(b[6:])
 	if rcode != 0 || answers == 0 {
 		return fmt.Errorf("DNS: response code %d with %d answers", rcode, answers)

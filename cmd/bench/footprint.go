@@ -15,9 +15,9 @@ type footprint struct {
 	tombstones float64 // 0 for a client
 }
 
-// footprintOf gets the footprint from the server and from the system.
-func footprintOf(t target) (footprint, error) {
-	a, err := ask(t.http, "GET", "/v1/agent/metrics", nil)
+// readFootprint gets the footprint from the server and from the system.
+func readFootprint(t target) (footprint, error) {
+	resp, err := requestOnce(t.http, "GET", "/v1/agent/metrics", nil)
 	if err != nil {
 		return footprint{}, err
 	}
@@ -27,42 +27,42 @@ func footprintOf(t target) (footprint, error) {
 			Value float64
 		}
 	}
-	if err := json.Unmarshal(a.body, &m); err != nil {
+	if err := json.Unmarshal(resp.body, &m); err != nil {
 		return footprint{}, fmt.Errorf("/v1/agent/metrics: %w", err)
 	}
-	var u footprint
+	var fp footprint
 	for _, pid := range t.pids {
-		u.rss += rssOf(pid)
+		fp.rss += residentBytes(pid)
 	}
 	for _, g := range m.Gauges {
 		switch {
 		case strings.HasSuffix(g.Name, "runtime.num_goroutines"):
-			u.goroutines = g.Value
+			fp.goroutines = g.Value
 		case strings.HasSuffix(g.Name, "runtime.live_bytes"):
-			u.live = g.Value
+			fp.live = g.Value
 		case strings.HasSuffix(g.Name, "kvs.tombstones"):
-			u.tombstones = g.Value
+			fp.tombstones = g.Value
 		}
 	}
-	return u, nil
+	return fp, nil
 }
 
-// footprints returns the sum for all servers.
-func footprints(ts []target) (sum footprint, err error) {
+// totalFootprint returns the sum for all servers.
+func totalFootprint(ts []target) (sum footprint, err error) {
 	for _, t := range ts {
-		u, err := footprintOf(t)
+		fp, err := readFootprint(t)
 		if err != nil {
 			return footprint{}, err
 		}
-		sum.rss += u.rss
-		sum.goroutines += u.goroutines
+		sum.rss += fp.rss
+		sum.goroutines += fp.goroutines
 	}
 	return sum, nil
 }
 
-func tellFootprint(out io.Writer, n int, before, after footprint) {
-	each := func(a, b float64) float64 { return (b - a) / float64(n) }
+func printFootprint(out io.Writer, n int, before, after footprint) {
+	perWaiter := func(a, b float64) float64 { return (b - a) / float64(n) }
 	fmt.Fprintf(out, "resident: %.0f MiB, before %.0f MiB: %.1f KiB a waiter\n", float64(after.rss)/(1<<20), float64(before.rss)/(1<<20),
-		each(float64(before.rss), float64(after.rss))/1024)
-	fmt.Fprintf(out, "goroutines: %.0f, before %.0f: %.2f a waiter\n", after.goroutines, before.goroutines, each(before.goroutines, after.goroutines))
+		perWaiter(float64(before.rss), float64(after.rss))/1024)
+	fmt.Fprintf(out, "goroutines: %.0f, before %.0f: %.2f a waiter\n", after.goroutines, before.goroutines, perWaiter(before.goroutines, after.goroutines))
 }

@@ -19,8 +19,8 @@ type conn struct {
 	body []byte // of the last answer
 }
 
-// reply is the answer to a request. body is valid until the next request.
-type reply struct {
+// response is the answer to a request. body is valid until the next request.
+type response struct {
 	status int
 	index  uint64 // X-Consul-Index, or 0
 	body   []byte
@@ -30,16 +30,16 @@ const dialTimeout = 5 * time.Second
 
 // dial connects to an agent. buffer is the size of the read buffer in bytes;
 // the longest header line must fit into it.
-func dial(addr string, buffer int) (*conn, error) {
+func dial(addr string, bufSize int) (*conn, error) {
 	c, err := net.DialTimeout("tcp", addr, dialTimeout)
 	if err != nil {
 		return nil, err
 	}
-	return newConn(c, buffer), nil
+	return newConn(c, bufSize), nil
 }
 
-func newConn(c net.Conn, buffer int) *conn {
-	return &conn{Conn: c, r: bufio.NewReaderSize(c, buffer)}
+func newConn(c net.Conn, bufSize int) *conn {
+	return &conn{Conn: c, r: bufio.NewReaderSize(c, bufSize)}
 }
 
 // request returns the bytes of a request.
@@ -52,77 +52,77 @@ func request(method, path string, body []byte) []byte {
 }
 
 // do sends a request and reads the answer.
-func (c *conn) do(req []byte) (reply, error) {
+func (c *conn) do(req []byte) (response, error) {
 	if _, err := c.Write(req); err != nil {
-		return reply{}, err
+		return response{}, err
 	}
 	return c.read()
 }
 
-// must is do, except that a status of 400 or more is an error.
-func (c *conn) must(req []byte) (reply, error) {
-	a, err := c.do(req)
-	if err == nil && a.status >= 400 {
+// doOK is do, except that a status of 400 or more is an error.
+func (c *conn) doOK(req []byte) (response, error) {
+	resp, err := c.do(req)
+	if err == nil && resp.status >= 400 {
 		line, _, _ := bytes.Cut(req, []byte(" HTTP/1.1"))
-		err = fmt.Errorf("%s: %d %.200s", line, a.status, bytes.TrimSpace(a.body))
+		err = fmt.Errorf("%s: %d %.200s", line, resp.status, bytes.TrimSpace(resp.body))
 	}
-	return a, err
+	return resp, err
 }
 
-// ask makes one request on a new connection. A status of 400 or more is an
+// requestOnce makes one request on a new connection. A status of 400 or more is an
 // error.
-func ask(addr, method, path string, body []byte) (reply, error) {
+func requestOnce(addr, method, path string, body []byte) (response, error) {
 	c, err := dial(addr, 4096)
 	if err != nil {
-		return reply{}, err
+		return response{}, err
 	}
 	defer c.Close()
-	a, err := c.must(request(method, path, body))
+	resp, err := c.doOK(request(method, path, body))
 	if err != nil {
-		return reply{}, fmt.Errorf("%s: %w", addr, err)
+		return response{}, fmt.Errorf("%s: %w", addr, err)
 	}
-	return a, nil
+	return resp, nil
 }
 
-// arrived waits for the first byte of an answer.
-func (c *conn) arrived() error {
+// awaitFirstByte waits for the first byte of an answer.
+func (c *conn) awaitFirstByte() error {
 	_, err := c.r.Peek(1)
 	return err
 }
 
-var errAnswer = errors.New("not an HTTP/1.1 answer")
+var errMalformedResponse = errors.New("not an HTTP/1.1 answer")
 
 // read reads an answer.
-func (c *conn) read() (a reply, err error) {
+func (c *conn) read() (resp response, err error) {
 	line, err := c.r.ReadSlice('\n')
 	if err != nil {
-		return a, err
+		return resp, err
 	}
 	if len(line) < len("HTTP/1.1 200") {
-		return a, fmt.Errorf("%w: %q", errAnswer, line)
+		return resp, fmt.Errorf("%w: %q", errMalformedResponse, line)
 	}
-	if a.status, err = strconv.Atoi(string(line[9:12])); err != nil {
-		return a, fmt.Errorf("%w: %q", errAnswer, line)
+	if resp.status, err = strconv.Atoi(string(line[9:12])); err != nil {
+		return resp, fmt.Errorf("%w: %q", errMalformedResponse, line)
 	}
 	length, chunked := uint64(0), false
 	for {
 		line, err := c.r.ReadSlice('\n')
 		if err != nil {
-			return a, err
+			return resp, err
 		}
 		line = bytes.TrimRight(line, "\r\n")
 		if len(line) == 0 {
 			break
 		}
-		if v, ok := header(line, "Content-Length"); ok {
+		if v, ok := headerValue(line, "Content-Length"); ok {
 			length, err = strconv.ParseUint(string(v), 10, 31)
-		} else if v, ok := header(line, "X-Consul-Index"); ok {
-			a.index, err = strconv.ParseUint(string(v), 10, 64)
-		} else if v, ok := header(line, "Transfer-Encoding"); ok {
+		} else if v, ok := headerValue(line, "X-Consul-Index"); ok {
+			resp.index, err = strconv.ParseUint(string(v), 10, 64)
+		} else if v, ok := headerValue(line, "Transfer-Encoding"); ok {
 			chunked = string(v) == "chunked"
 		}
 		if err != nil {
-			return a, fmt.Errorf("%w: %q", errAnswer, line)
+			return resp, fmt.Errorf("%w: %q", errMalformedResponse, line)
 		}
 	}
 	c.body = c.body[:0]
@@ -131,12 +131,12 @@ func (c *conn) read() (a reply, err error) {
 	} else {
 		err = c.readBody(int(length))
 	}
-	a.body = c.body
-	return a, err
+	resp.body = c.body
+	return resp, err
 }
 
-// header returns the value of a header line, if the line has that name.
-func header(line []byte, name string) ([]byte, bool) {
+// headerValue returns the value of a header line, if the line has that name.
+func headerValue(line []byte, name string) ([]byte, bool) {
 	if len(line) <= len(name) || line[len(name)] != ':' || !bytes.EqualFold(line[:len(name)], []byte(name)) {
 		return nil, false
 	}
@@ -145,12 +145,12 @@ func header(line []byte, name string) ([]byte, bool) {
 
 // readBody appends n bytes to body.
 func (c *conn) readBody(n int) error {
-	at := len(c.body)
-	if free := cap(c.body) - at; free < n {
-		c.body = append(make([]byte, 0, 2*(at+n)), c.body...)
+	offset := len(c.body)
+	if free := cap(c.body) - offset; free < n {
+		c.body = append(make([]byte, 0, 2*(offset+n)), c.body...)
 	}
-	c.body = c.body[:at+n]
-	_, err := io.ReadFull(c.r, c.body[at:])
+	c.body = c.body[:offset+n]
+	_, err := io.ReadFull(c.r, c.body[offset:])
 	return err
 }
 
@@ -163,7 +163,7 @@ func (c *conn) readChunks() error {
 		}
 		n, err := strconv.ParseUint(string(bytes.TrimSpace(line)), 16, 31)
 		if err != nil {
-			return fmt.Errorf("%w: chunk of %q bytes", errAnswer, line)
+			return fmt.Errorf("%w: chunk of %q bytes", errMalformedResponse, line)
 		}
 		if err := c.readBody(int(n)); err != nil {
 			return err

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestConnReadsWhatNetHTTPWrites(t *testing.T) {
+func TestConnReadsNetHTTPResponses(t *testing.T) {
 	large := strings.Repeat("0123456789", 3000)
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Consul-Index", "42")
@@ -38,21 +38,21 @@ func TestConnReadsWhatNetHTTPWrites(t *testing.T) {
 		{"GET", "/refused", 403, "no\n"},
 		{"GET", "/a", 200, "GET /a"},
 	} {
-		a, err := c.do(request(tc.method, tc.path, []byte("some text")[:len(tc.method)-3]))
+		resp, err := c.do(request(tc.method, tc.path, []byte("some text")[:len(tc.method)-3]))
 		if err != nil {
 			t.Fatalf("%s %s: %v", tc.method, tc.path, err)
 		}
-		if a.status != tc.status || a.index != 42 || string(a.body) != tc.body {
+		if resp.status != tc.status || resp.index != 42 || string(resp.body) != tc.body {
 			t.Errorf("%s %s: %d, index %d, %d bytes %.20q, want %d, 42, %d bytes %.20q",
-				tc.method, tc.path, a.status, a.index, len(a.body), a.body, tc.status, len(tc.body), tc.body)
+				tc.method, tc.path, resp.status, resp.index, len(resp.body), resp.body, tc.status, len(tc.body), tc.body)
 		}
 	}
-	if _, err := c.must(request("GET", "/refused", nil)); err == nil || !strings.Contains(err.Error(), "403 no") {
+	if _, err := c.doOK(request("GET", "/refused", nil)); err == nil || !strings.Contains(err.Error(), "403 no") {
 		t.Errorf("must: %v", err)
 	}
 }
 
-func TestConnRefusesWhatIsNoAnswer(t *testing.T) {
+func TestConnRejectsMalformedResponses(t *testing.T) {
 	for _, text := range []string{"", "hello\r\n\r\n", "HTTP/1.1 xyz\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nContent-Length: many\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n",
@@ -70,8 +70,8 @@ func TestConnRefusesWhatIsNoAnswer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if a, err := c.read(); err == nil {
-			t.Errorf("%q was taken for %d %q", text, a.status, a.body)
+		if resp, err := c.read(); err == nil {
+			t.Errorf("%q was taken for %d %q", text, resp.status, resp.body)
 		}
 		c.Close()
 		srv.Listener.Close()

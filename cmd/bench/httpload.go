@@ -14,12 +14,12 @@ const (
 	instances = 5
 )
 
-// valueOf returns the nth value of a key. Each write needs another value than
+// nthValue returns the nth value of a key. Each write needs another value than
 // the last one, because writing the same value changes nothing.
-func valueOf(n int) []byte { return fmt.Appendf(nil, "%064d", n) }
+func nthValue(n int) []byte { return fmt.Appendf(nil, "%064d", n) }
 
-// valuesInTurn is the number of different values for each key.
-const valuesInTurn = 7
+// valuesPerKey is the number of different values for each key.
+const valuesPerKey = 7
 
 // httpLoad sends the requests in turn. Each worker starts at another place in
 // the list.
@@ -29,9 +29,9 @@ func httpLoad(addr string, requests [][]byte) opener {
 		if err != nil {
 			return nil, nil, err
 		}
-		at := worker * 37
+		offset := worker * 37
 		return func(next int) error {
-			_, err := c.must(requests[(at+next)%len(requests)])
+			_, err := c.doOK(requests[(offset+next)%len(requests)])
 			return err
 		}, c.Close, nil
 	}
@@ -49,8 +49,8 @@ func getRequests(query string) [][]byte {
 // putRequests returns writes of each key with different values.
 func putRequests() [][]byte {
 	var list [][]byte
-	for i := range valuesInTurn * keys {
-		list = append(list, request("PUT", "/v1/kv/"+keyPrefix+strconv.Itoa(i%keys), valueOf(i/keys)))
+	for i := range valuesPerKey * keys {
+		list = append(list, request("PUT", "/v1/kv/"+keyPrefix+strconv.Itoa(i%keys), nthValue(i/keys)))
 	}
 	return list
 }
@@ -58,9 +58,9 @@ func putRequests() [][]byte {
 // txnRequests returns transactions that write a key and read it back.
 func txnRequests() [][]byte {
 	var list [][]byte
-	for i := range valuesInTurn * keys {
+	for i := range valuesPerKey * keys {
 		key := keyPrefix + strconv.Itoa(i%keys)
-		v := base64.StdEncoding.EncodeToString(valueOf(i / keys))
+		v := base64.StdEncoding.EncodeToString(nthValue(i / keys))
 		body := fmt.Appendf(nil, `[{"KV":{"Verb":"set","Key":%q,"Value":%q}},{"KV":{"Verb":"get","Key":%q}}]`, key, v, key)
 		list = append(list, request("PUT", "/v1/txn", body))
 	}
@@ -74,31 +74,31 @@ func registration(i int) []byte {
 		i, i+1, service)
 }
 
-// fill writes the data for the workloads, through one agent of the cluster.
-func fill(addr string) error {
+// populate writes the data for the workloads, through one agent of the cluster.
+func populate(addr string) error {
 	c, err := dial(addr, 4096)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	for _, r := range putRequests()[:keys] {
-		if _, err := c.must(r); err != nil {
+		if _, err := c.doOK(r); err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
 		}
 	}
 	for i := range instances {
-		if _, err := c.must(request("PUT", "/v1/catalog/register", registration(i))); err != nil {
+		if _, err := c.doOK(request("PUT", "/v1/catalog/register", registration(i))); err != nil {
 			return fmt.Errorf("%s: %w", addr, err)
 		}
 	}
 	return nil
 }
 
-// empty deletes the data.
-func empty(addr string) error {
-	_, err := ask(addr, "DELETE", "/v1/kv/bench/?recurse", nil)
+// cleanUp deletes the data.
+func cleanUp(addr string) error {
+	_, err := requestOnce(addr, "DELETE", "/v1/kv/bench/?recurse", nil)
 	for i := range instances {
-		if _, e := ask(addr, "PUT", "/v1/catalog/deregister", fmt.Appendf(nil, `{"Node":"bench-%d"}`, i)); err == nil {
+		if _, e := requestOnce(addr, "PUT", "/v1/catalog/deregister", fmt.Appendf(nil, `{"Node":"bench-%d"}`, i)); err == nil {
 			err = e
 		}
 	}

@@ -16,37 +16,37 @@ import (
 
 // The constants of "large".
 const (
-	largeTree = "bench/large/" // prefix of the keys
-	largeRate = 5000           // writes per second while a server joins
+	largePrefix = "bench/large/" // prefix of the keys
+	largeRate   = 5000           // writes per second while a server joins
 )
 
-// large measures operations on very many keys. It writes -keys keys, saves
+// runLarge measures operations on very many keys. It writes -keys keys, saves
 // them, deletes them, restores them, and lets a new server join, while other
 // clients write. It reports how long each step took, the longest wait of a
 // writer, and how often the leader changed.
-func large(ctx context.Context, b *bench) error {
+func runLarge(ctx context.Context, b *bench) error {
 	if b.cluster == nil {
 		return errors.New("large works on a cluster of its own: give -start")
 	}
 	l := &largeRun{bench: b, backup: filepath.Join(b.cluster.dir, "large.snap")}
-	b.tellSteps()
+	b.printStepHeader()
 	steps := []struct {
 		name string
 		rate int // writes per second beside the step; 0 means as fast as possible
 		do   func(context.Context) error
 	}{
-		{fmt.Sprintf("write %d keys of %d bytes", b.keys, b.value), 0, l.fill},
+		{fmt.Sprintf("write %d keys of %d bytes", b.keys, b.valueSize), 0, l.writeKeys},
 		{"save them", 0, l.save},
 		{"delete them", 0, l.remove},
 		{"restore them", 0, l.restore},
-		{fmt.Sprintf("a new server votes, %d writes/s", largeRate), largeRate, l.join},
+		{fmt.Sprintf("a new server votes, %d writes/s", largeRate), largeRate, l.addServer},
 	}
 	for i, s := range steps {
-		if err := l.step(ctx, s.name, s.rate, s.do); err != nil {
+		if err := l.runStep(ctx, s.name, s.rate, s.do); err != nil {
 			return fmt.Errorf("%s: %w\n%s", s.name, err, b.cluster.logs())
 		}
 		if i == 0 || i >= 3 {
-			if err := l.tellMemory(ctx); err != nil {
+			if err := l.printMemory(ctx); err != nil {
 				return err
 			}
 		}
@@ -60,10 +60,10 @@ type largeRun struct {
 	backup string // the file of the snapshot
 }
 
-// fill writes the keys in transactions of 64, on -conns connections.
-func (l *largeRun) fill(ctx context.Context) error {
+// writeKeys writes the keys in transactions of 64, on -conns connections.
+func (l *largeRun) writeKeys(ctx context.Context) error {
 	const batch = 64
-	return eachWorker(l.conns, func(worker int) error {
+	return runWorkers(l.conns, func(worker int) error {
 		rng := rand.New(rand.NewPCG(uint64(worker), 1))
 		c, err := dial(l.targets[0].http, 4096)
 		if err != nil {
@@ -73,13 +73,13 @@ func (l *largeRun) fill(ctx context.Context) error {
 		for from := worker * batch; from < l.keys && ctx.Err() == nil; from += l.conns * batch {
 			var ops []json.RawMessage
 			for n := from; n < min(from+batch, l.keys); n++ {
-				ops = append(ops, fmt.Appendf(nil, `{"KV":{"Verb":"set","Key":"%s%09d","Value":%s}}`, largeTree, n, randomValue(rng, l.value)))
+				ops = append(ops, fmt.Appendf(nil, `{"KV":{"Verb":"set","Key":"%s%09d","Value":%s}}`, largePrefix, n, randomValue(rng, l.valueSize)))
 			}
 			body, err := json.Marshal(ops)
 			if err != nil {
 				return err
 			}
-			if _, err := c.must(request("PUT", "/v1/txn", body)); err != nil {
+			if _, err := c.doOK(request("PUT", "/v1/txn", body)); err != nil {
 				return err
 			}
 		}
@@ -110,7 +110,7 @@ func (l *largeRun) save(ctx context.Context) (err error) {
 
 // remove deletes all keys with one request.
 func (l *largeRun) remove(context.Context) error {
-	_, err := ask(l.targets[0].http, "DELETE", "/v1/kv/"+largeTree+"?recurse", nil)
+	_, err := requestOnce(l.targets[0].http, "DELETE", "/v1/kv/"+largePrefix+"?recurse", nil)
 	return err
 }
 
@@ -125,7 +125,7 @@ func (l *largeRun) restore(ctx context.Context) error {
 }
 
 // transfer sends or receives a snapshot.
-func (l *largeRun) transfer(ctx context.Context, method string, body io.Reader, answer io.Writer) error {
+func (l *largeRun) transfer(ctx context.Context, method string, body io.Reader, dst io.Writer) error {
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+l.targets[0].http+"/v1/snapshot", body)
 	if err != nil {
 		return err
@@ -139,18 +139,18 @@ func (l *largeRun) transfer(ctx context.Context, method string, body io.Reader, 
 		text, _ := io.ReadAll(io.LimitReader(resp.Body, 4096))
 		return fmt.Errorf("%s /v1/snapshot: %s: %s", method, resp.Status, strings.TrimSpace(string(text)))
 	}
-	_, err = io.Copy(answer, resp.Body)
+	_, err = io.Copy(dst, resp.Body)
 	return err
 }
 
-// join starts one more server and waits until it has a vote.
-func (l *largeRun) join(ctx context.Context) error {
+// addServer starts one more server and waits until it has a vote.
+func (l *largeRun) addServer(ctx context.Context) error {
 	if err := l.cluster.startAgent("s4", true); err != nil {
 		return err
 	}
 	for {
-		a, err := ask(l.targets[0].http, "GET", "/v1/status/peers", nil)
-		if err == nil && countQuoted(a.body) > servers {
+		resp, err := requestOnce(l.targets[0].http, "GET", "/v1/status/peers", nil)
+		if err == nil && countQuoted(resp.body) > numServers {
 			return nil
 		}
 		if err := pause(ctx, 50*time.Millisecond); err != nil {

@@ -33,68 +33,68 @@ type exchange func(next int) error
 
 // An opener opens the connection of a worker. end closes it, and may interrupt
 // an exchange.
-type opener func(worker int) (do exchange, end func() error, err error)
+type opener func(worker int) (do exchange, closeConn func() error, err error)
 
 // The phases of a closed loop.
 const (
 	warming = iota
-	counting
+	measuring
 	stopping
 )
 
 // span is the duration of a closed loop.
-type span struct{ warmup, count time.Duration }
+type span struct{ warmup, measure time.Duration }
 
 // closedLoop runs workers that each make one exchange after the other. cpu
 // returns the CPU time that the target's processes have used so far.
 func closedLoop(ctx context.Context, workers int, s span, open opener, cpu func() time.Duration) (*sample, error) {
 	var phase atomic.Int32
 	var running sync.WaitGroup
-	total, parts := new(sample), make([]sample, workers)
-	var ends []func() error
+	total, perWorker := new(sample), make([]sample, workers)
+	var closers []func() error
 	defer func() {
 		phase.Store(stopping)
-		for _, end := range ends {
-			end()
+		for _, closeConn := range closers {
+			closeConn()
 		}
 		running.Wait()
 	}()
 	for i := range workers {
-		do, end, err := open(i)
+		do, closeConn, err := open(i)
 		if err != nil {
 			return nil, err
 		}
-		ends = append(ends, end)
-		running.Go(func() { parts[i].work(do, &phase, &total.times) })
+		closers = append(closers, closeConn)
+		running.Go(func() { perWorker[i].runWorker(do, &phase, &total.times) })
 	}
 	if err := pause(ctx, s.warmup); err != nil {
 		return nil, err
 	}
-	phase.Store(counting)
-	began, used := time.Now(), cpu()
-	err := pause(ctx, s.count)
+	phase.Store(measuring)
+	start, cpuBefore := time.Now(), cpu()
+	err := pause(ctx, s.measure)
 	phase.Store(stopping)
-	total.elapsed, total.cpu = time.Since(began), cpu()-used
-	late := time.AfterFunc(lateAnswer, func() {
-		for _, end := range ends {
-			end()
+	total.elapsed, total.cpu = time.Since(start), cpu()-cpuBefore
+	drainTimer := time.AfterFunc(drainTimeout, func() {
+		for _, closeConn := range closers {
+			closeConn()
 		}
 	})
 	running.Wait()
-	late.Stop()
-	for i := range parts {
-		if total.errors += parts[i].errors; parts[i].err != nil {
-			total.err = parts[i].err
+	drainTimer.Stop()
+	for i := range perWorker {
+		if total.errors += perWorker[i].errors; perWorker[i].err != nil {
+			total.err = perWorker[i].err
 		}
 	}
 	return total, err
 }
 
-// work makes exchanges until the loop stops or there are too many errors.
-func (s *sample) work(do exchange, phase *atomic.Int32, times *metric.Distribution) {
-	from := time.Now()
+// runWorker makes exchanges until the loop stops or there are too many errors.
+func (s *sample) runWorker(do exchange, phase *atomic.Int32, times *metric.Distribution) {
+	start := time.Now()
 	for next := 0; phase.Load() != stopping; next++ {
-		counted := phase.Load() == counting // the last exchange counts too, because it may be the slowest
+		counted := phase.Load() == measuring // the last exchange counts too, because it may be the slowest
 		err := do(next)
 		now := time.Now()
 		switch {
@@ -105,14 +105,14 @@ func (s *sample) work(do exchange, phase *atomic.Int32, times *metric.Distributi
 				return
 			}
 		case counted:
-			times.Add(now.Sub(from))
+			times.Add(now.Sub(start))
 		}
-		from = now
+		start = now
 	}
 }
 
-// lateAnswer is how long the loop waits for the last answers.
-const lateAnswer = 30 * time.Second
+// drainTimeout is how long the loop waits for the last answers.
+const drainTimeout = 30 * time.Second
 
 // maxErrors is the number of errors after which a worker gives up.
 const maxErrors = 1000

@@ -15,19 +15,19 @@ import (
 
 // bench is one run of the program.
 type bench struct {
-	conns    int
-	watchers int
-	waiters  int // for -only waiters
-	keys     int // for -only large
-	value    int // bytes of a value, for -only large
-	services int // for -only services
-	agents   int // for -only storm
-	rounds   int
-	span     span
-	rest     time.Duration // after the soak
-	targets  []target
-	cluster  *cluster // nil if no cluster was started
-	out      io.Writer
+	conns     int
+	watchers  int
+	waiters   int // for -only waiters
+	keys      int // for -only large
+	valueSize int // bytes of a value, for -only large
+	services  int // for -only services
+	agents    int // for -only storm
+	rounds    int
+	span      span
+	rest      time.Duration // after the soak
+	targets   []target
+	cluster   *cluster // nil if no cluster was started
+	out       io.Writer
 }
 
 // options are the command line.
@@ -46,7 +46,7 @@ func main() {
 			exit(hold(os.Args[2:]))
 		}
 	}
-	b, o := parse()
+	b, o := parseFlags()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	exit(b.run(ctx, o))
@@ -60,7 +60,7 @@ func exit(err error) {
 	os.Exit(0)
 }
 
-func parse() (*bench, options) {
+func parseFlags() (*bench, options) {
 	b, o := &bench{out: os.Stdout}, options{}
 	flag.StringVar(&o.addr, "addr", "", "`HOST:PORT` of the agents to measure, separated by commas")
 	flag.StringVar(&o.dns, "dns", "", "`HOST:PORT` of their DNS, in the same order")
@@ -74,12 +74,12 @@ func parse() (*bench, options) {
 	flag.IntVar(&b.watchers, "watchers", 5000, "watchers of fanout")
 	flag.IntVar(&b.waiters, "n", 50000, "blocking queries of waiters")
 	flag.IntVar(&b.keys, "keys", 1_000_000, "keys of large")
-	flag.IntVar(&b.value, "value", 100, "bytes of a value of large")
+	flag.IntVar(&b.valueSize, "value", 100, "bytes of a value of large")
 	flag.IntVar(&b.services, "services", 8000, "services of services")
 	flag.IntVar(&b.agents, "agents", 5000, "agents of storm")
 	flag.IntVar(&b.rounds, "rounds", 1, "how often each target has its turn")
 	flag.DurationVar(&b.span.warmup, "warmup", 2*time.Second, "time before a measurement")
-	flag.DurationVar(&b.span.count, "for", 5*time.Second, "time of a measurement, or of the soak")
+	flag.DurationVar(&b.span.measure, "for", 5*time.Second, "time of a measurement, or of the soak")
 	flag.DurationVar(&b.rest, "rest", 0, "time without clients after the soak, before the last look; tombstones last for 15 minutes")
 	flag.Usage = usage
 	flag.Parse()
@@ -90,7 +90,7 @@ func parse() (*bench, options) {
 func usage() {
 	fmt.Fprintln(flag.CommandLine.Output(), "bench measures agents that speak Consul's HTTP API and DNS.\n\nWorkloads:")
 	for _, w := range workloads {
-		fmt.Fprintf(flag.CommandLine.Output(), "  %-18s %s\n", w.name, w.about)
+		fmt.Fprintf(flag.CommandLine.Output(), "  %-18s %s\n", w.name, w.description)
 	}
 	fmt.Fprint(flag.CommandLine.Output(), "  waiters            memory and goroutines of -n blocking queries, and writes beside them\n"+
 		"  soak               watchers, writes and registrations that come and go for -for\n"+
@@ -112,7 +112,7 @@ func (b *bench) run(ctx context.Context, o options) error {
 	if long := longRuns[o.only]; long != nil {
 		return long(ctx, b)
 	}
-	chosen, err := choose(o.only)
+	chosen, err := selectWorkloads(o.only)
 	if err != nil {
 		return err
 	}
@@ -150,12 +150,12 @@ func (b *bench) findTargets(ctx context.Context, o options) (err error) {
 		if b.cluster, err = startCluster(ctx, o.program); err != nil {
 			return err
 		}
-		b.tellIdle()
+		b.printIdleMemory()
 		if b.targets, err = b.cluster.targets(); err != nil {
 			b.cluster.stop()
 		}
 	case o.addr != "":
-		if b.targets, err = targetsAt(split(o.addr), split(o.dns)); err == nil {
+		if b.targets, err = resolveTargets(split(o.addr), split(o.dns)); err == nil {
 			err = addPIDs(b.targets, split(o.pids))
 		}
 	default:
@@ -164,14 +164,14 @@ func (b *bench) findTargets(ctx context.Context, o options) (err error) {
 	return err
 }
 
-// tellIdle prints the memory of the idle agents.
-func (b *bench) tellIdle() {
+// printIdleMemory prints the memory of the idle agents.
+func (b *bench) printIdleMemory() {
 	for i, pid := range b.cluster.pids() {
 		name := fmt.Sprintf("server %d", i+1)
-		if i == servers {
+		if i == numServers {
 			name = "client"
 		}
-		fmt.Fprintf(os.Stderr, "%s idle: %.1f MiB resident\n", name, float64(rssOf(pid))/(1<<20))
+		fmt.Fprintf(os.Stderr, "%s idle: %.1f MiB resident\n", name, float64(residentBytes(pid))/(1<<20))
 	}
 }
 
@@ -181,39 +181,39 @@ func (b *bench) measure(ctx context.Context, chosen []workload) (rows []row, err
 		if t.role == "bare" {
 			continue
 		}
-		if err := fill(t.http); err != nil {
+		if err := populate(t.http); err != nil {
 			return nil, err
 		}
 		defer func() {
-			if e := empty(t.http); err == nil {
+			if e := cleanUp(t.http); err == nil {
 				err = e
 			}
 		}()
 	}
 	for _, w := range chosen {
-		fmt.Fprintf(os.Stderr, "%s: %s\n", w.name, w.about)
-		some, err := b.measureOne(ctx, w)
+		fmt.Fprintf(os.Stderr, "%s: %s\n", w.name, w.description)
+		results, err := b.measureOne(ctx, w)
 		if err != nil {
 			return rows, fmt.Errorf("%s: %w", w.name, err)
 		}
-		compare(some)
-		rows = append(rows, some...)
+		setRatios(results)
+		rows = append(rows, results...)
 	}
 	return rows, nil
 }
 
 func (b *bench) measureOne(ctx context.Context, w workload) (rows []row, err error) {
 	samples := make([][]*sample, len(b.targets))
-	as := *b
+	settings := *b
 	if w.conns > 0 {
-		as.conns = w.conns
+		settings.conns = w.conns
 	}
 	for range b.rounds {
 		for i, t := range b.targets {
 			if t.role == "bare" && !w.bare {
 				continue
 			}
-			s, err := w.run(ctx, &as, t)
+			s, err := w.run(ctx, &settings, t)
 			if errors.Is(err, errSkip) {
 				continue
 			}

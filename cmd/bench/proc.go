@@ -13,8 +13,8 @@ import (
 // is 100 on every Linux that Go runs on).
 const userHz = 100
 
-// cpuOf returns the CPU time that a process has used, or 0 if there is no /proc.
-func cpuOf(pid int) time.Duration {
+// cpuTime returns the CPU time that a process has used, or 0 if there is no /proc.
+func cpuTime(pid int) time.Duration {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0
@@ -33,14 +33,14 @@ func cpuOf(pid int) time.Duration {
 	return ticks * time.Second / userHz
 }
 
-// rssOf returns the resident memory of a process in bytes, or 0 if there is no
+// residentBytes returns the resident memory of a process in bytes, or 0 if there is no
 // /proc.
-func rssOf(pid int) int64 { return memoryOf(pid, "VmRSS:") }
+func residentBytes(pid int) int64 { return readMemoryField(pid, "VmRSS:") }
 
-// peakOf returns the maximum of rssOf since the process has started.
-func peakOf(pid int) int64 { return memoryOf(pid, "VmHWM:") }
+// peakResidentBytes returns the maximum of residentBytes since the process has started.
+func peakResidentBytes(pid int) int64 { return readMemoryField(pid, "VmHWM:") }
 
-func memoryOf(pid int, field string) int64 {
+func readMemoryField(pid int, field string) int64 {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0

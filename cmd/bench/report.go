@@ -30,11 +30,11 @@ type row struct {
 func summarize(w workload, t target, samples []*sample) row {
 	r := row{Workload: w.name, Target: t.name, Rounds: len(samples), Consul: w.consul[t.role]}
 	micros := func(d time.Duration) float64 { return float64(d) / 1e3 }
-	at := func(q float64) float64 {
+	quantile := func(q float64) float64 {
 		return median(samples, func(s *sample) float64 { return micros(s.times.Summary().Quantile(q)) })
 	}
 	r.Rate = median(samples, (*sample).rate)
-	r.P50, r.P90, r.P99, r.P999 = at(0.5), at(0.9), at(0.99), at(0.999)
+	r.P50, r.P90, r.P99, r.P999 = quantile(0.5), quantile(0.9), quantile(0.99), quantile(0.999)
 	r.Max = median(samples, func(s *sample) float64 { return micros(s.times.Summary().Max) })
 	r.CPU = median(samples, func(s *sample) float64 { return micros(s.cpu) / float64(max(1, s.times.Summary().Count)) })
 	for _, s := range samples {
@@ -55,8 +55,8 @@ func median(samples []*sample, f func(*sample) float64) float64 {
 	return (all[(len(all)-1)/2] + all[len(all)/2]) / 2
 }
 
-// compare fills in the ratios of a workload's rows.
-func compare(rows []row) {
+// setRatios fills in the ratios of a workload's rows.
+func setRatios(rows []row) {
 	bare := slices.IndexFunc(rows, func(r row) bool { return r.Target == "bare" })
 	for i := range rows {
 		if rows[0].Rate > 0 {
@@ -79,9 +79,9 @@ func writeTable(out io.Writer, rows []row) {
 			name = ""
 		}
 		last = r.Workload
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\n", name, r.Target, number(r.Rate),
-			micros(r.P50), micros(r.P90), micros(r.P99), micros(r.P999), micros(r.Max), micros(r.CPU),
-			share(r.Ratio), share(r.OfBare), r.Errors, cmp.Or(r.Consul, "-"))
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\n", name, r.Target, formatRate(r.Rate),
+			formatMicros(r.P50), formatMicros(r.P90), formatMicros(r.P99), formatMicros(r.P999), formatMicros(r.Max), formatMicros(r.CPU),
+			formatRatio(r.Ratio), formatRatio(r.OfBare), r.Errors, cmp.Or(r.Consul, "-"))
 	}
 	tw.Flush()
 	for _, r := range rows {
@@ -97,16 +97,16 @@ func writeJSON(out io.Writer, rows []row) error {
 	return enc.Encode(rows)
 }
 
-// number formats a rate. 0 becomes "-".
-func number(v float64) string {
+// formatRate formats a rate. 0 becomes "-".
+func formatRate(v float64) string {
 	if v == 0 {
 		return "-"
 	}
 	return fmt.Sprintf("%.0f", v)
 }
 
-// micros formats a time with about three digits. 0 becomes "-".
-func micros(v float64) string {
+// formatMicros formats a time with about three digits. 0 becomes "-".
+func formatMicros(v float64) string {
 	switch {
 	case v == 0:
 		return "-"
@@ -120,7 +120,7 @@ func micros(v float64) string {
 	return fmt.Sprintf("%.0fms", v/1e3)
 }
 
-func share(v float64) string {
+func formatRatio(v float64) string {
 	if v == 0 {
 		return "-"
 	}

@@ -14,47 +14,47 @@ import (
 // The constants of the soak test.
 const (
 	soakClients = 200 // at a time
-	soakLooks   = 10  // reports during the test
+	soakReports = 10  // reports during the test
 )
 
-// soak is a soak test, which finds leaks. Many clients connect, do something
+// runSoak is a soak test, which finds leaks. Many clients connect, do something
 // and disconnect, for the duration -for. soak prints the footprint of the
 // servers before, during and after that. Tombstones of deleted keys take memory
 // for 15 minutes. To see the memory go back, give a longer -rest.
-func soak(ctx context.Context, b *bench) error {
-	at := b.targets
+func runSoak(ctx context.Context, b *bench) error {
+	targets := b.targets
 	if b.cluster != nil {
-		for i := range at {
-			at[i].pids = nil
+		for i := range targets {
+			targets[i].pids = nil
 		}
 		for i, addr := range b.cluster.http {
-			for j := range at {
-				if at[j].http == addr {
-					at[j].pids = b.cluster.pids()[i : i+1]
+			for j := range targets {
+				if targets[j].http == addr {
+					targets[j].pids = b.cluster.pids()[i : i+1]
 				}
 			}
 		}
 	}
 	defer func() {
-		empty(at[0].http)
-		for _, t := range at {
+		cleanUp(targets[0].http)
+		for _, t := range targets {
 			for n := range instances {
-				ask(t.http, "PUT", fmt.Sprintf("/v1/agent/service/deregister/bench-soak-%d", n), nil)
+				requestOnce(t.http, "PUT", fmt.Sprintf("/v1/agent/service/deregister/bench-soak-%d", n), nil)
 			}
 		}
 	}()
-	run := func(d time.Duration, when string) error {
-		lives, failed, err := soakFor(ctx, at, d)
+	run := func(d time.Duration, label string) error {
+		clients, failed, err := soakFor(ctx, targets, d)
 		if err != nil {
 			return err
 		}
-		return tellSoak(ctx, b, at, fmt.Sprintf("%s: %d clients came and went, %d of them failed", when, lives, failed))
+		return printSoakReport(ctx, b, targets, fmt.Sprintf("%s: %d clients came and went, %d of them failed", label, clients, failed))
 	}
-	if err := run(min(b.span.count, 10*time.Second), "before"); err != nil { // so that pools and caches are full
+	if err := run(min(b.span.measure, 10*time.Second), "before"); err != nil { // so that pools and caches are full
 		return err
 	}
-	for i := range soakLooks {
-		if err := run(b.span.count/soakLooks, fmt.Sprintf("%d of %d", i+1, soakLooks)); err != nil {
+	for i := range soakReports {
+		if err := run(b.span.measure/soakReports, fmt.Sprintf("%d of %d", i+1, soakReports)); err != nil {
 			return err
 		}
 	}
@@ -65,22 +65,22 @@ func soak(ctx context.Context, b *bench) error {
 	if err := pause(ctx, b.rest); err != nil {
 		return err
 	}
-	return tellSoak(ctx, b, at, "after")
+	return printSoakReport(ctx, b, targets, "after")
 }
 
-// tellSoak waits until the servers have closed the clients' connections, and
+// printSoakReport waits until the servers have closed the clients' connections, and
 // prints the footprint of each server.
-func tellSoak(ctx context.Context, b *bench, at []target, when string) error {
+func printSoakReport(ctx context.Context, b *bench, targets []target, label string) error {
 	if err := pause(ctx, 2*time.Second); err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, "%s\n  ", when)
-	for _, t := range at {
-		u, err := footprintOf(t)
+	fmt.Fprintf(b.out, "%s\n  ", label)
+	for _, t := range targets {
+		fp, err := readFootprint(t)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(b.out, "  %s: %.0f goroutines, %.1f MiB resident, %.1f MiB live, %.0f tombstones;", t.name, u.goroutines, float64(u.rss)/(1<<20), u.live/(1<<20), u.tombstones)
+		fmt.Fprintf(b.out, "  %s: %.0f goroutines, %.1f MiB resident, %.1f MiB live, %.0f tombstones;", t.name, fp.goroutines, float64(fp.rss)/(1<<20), fp.live/(1<<20), fp.tombstones)
 	}
 	fmt.Fprintln(b.out)
 	return nil
@@ -88,25 +88,25 @@ func tellSoak(ctx context.Context, b *bench, at []target, when string) error {
 
 // soakFor runs clients for the duration d. It returns how many there were, and
 // how many of them failed.
-func soakFor(ctx context.Context, at []target, d time.Duration) (lives, failed int64, err error) {
+func soakFor(ctx context.Context, targets []target, d time.Duration) (clients, failed int64, err error) {
 	var stop atomic.Bool
-	var all, failures atomic.Int64
+	var total, failures atomic.Int64
 	var running sync.WaitGroup
 	for i := range soakClients {
 		running.Go(func() {
 			rng := rand.New(rand.NewPCG(uint64(i), uint64(d)))
 			for !stop.Load() {
-				if soakClient(rng, at[rng.IntN(len(at))].http) != nil {
+				if soakClient(rng, targets[rng.IntN(len(targets))].http) != nil {
 					failures.Add(1)
 				}
-				all.Add(1)
+				total.Add(1)
 			}
 		})
 	}
 	err = pause(ctx, d)
 	stop.Store(true)
 	running.Wait()
-	return all.Load(), failures.Load(), err
+	return total.Load(), failures.Load(), err
 }
 
 // soakClient runs one client: a connection, some requests, and a blocking query.
@@ -117,7 +117,7 @@ func soakClient(rng *rand.Rand, addr string) error {
 	}
 	defer c.Close()
 	for range 1 + rng.IntN(5) {
-		if _, err := c.must(soakRequest(rng)); err != nil {
+		if _, err := c.doOK(soakRequest(rng)); err != nil {
 			return err
 		}
 	}
@@ -132,28 +132,28 @@ func soakClient(rng *rand.Rand, addr string) error {
 // soakSession locks a key. It usually releases the lock, and sometimes leaves
 // that to the session's TTL.
 func soakSession(rng *rand.Rand, c *conn) error {
-	a, err := c.do(request("PUT", "/v1/session/create", []byte(`{"TTL":"10s","Behavior":"delete","LockDelay":"0s"}`)))
+	resp, err := c.do(request("PUT", "/v1/session/create", []byte(`{"TTL":"10s","Behavior":"delete","LockDelay":"0s"}`)))
 	if err != nil {
 		return err
 	}
-	switch a.status {
+	switch resp.status {
 	case 200:
 	case 404:
 		return nil // an agent without sessions
 	default:
-		return fmt.Errorf("/v1/session/create: %d %.200s", a.status, a.body)
+		return fmt.Errorf("/v1/session/create: %d %.200s", resp.status, resp.body)
 	}
 	var s struct{ ID string }
-	if err := json.Unmarshal(a.body, &s); err != nil {
+	if err := json.Unmarshal(resp.body, &s); err != nil {
 		return fmt.Errorf("/v1/session/create: %w", err)
 	}
-	if _, err := c.must(request("PUT", fmt.Sprintf("/v1/kv/bench/soak/lock%d?acquire=%s", rng.IntN(10), s.ID), nil)); err != nil {
+	if _, err := c.doOK(request("PUT", fmt.Sprintf("/v1/kv/bench/soak/lock%d?acquire=%s", rng.IntN(10), s.ID), nil)); err != nil {
 		return err
 	}
 	if rng.IntN(10) == 0 {
 		return nil
 	}
-	_, err = c.must(request("PUT", "/v1/session/destroy/"+s.ID, nil))
+	_, err = c.doOK(request("PUT", "/v1/session/destroy/"+s.ID, nil))
 	return err
 }
 
@@ -161,7 +161,7 @@ func soakSession(rng *rand.Rand, c *conn) error {
 // time.
 func soakWatch(rng *rand.Rand, c *conn) error {
 	path := [...]string{"/v1/kv/bench/soak/0", "/v1/kv/bench/soak/?recurse", "/v1/kv/bench/nothing", "/v1/health/service/" + service, "/v1/catalog/services"}[rng.IntN(5)]
-	a, err := c.do(request("GET", path, nil))
+	resp, err := c.do(request("GET", path, nil))
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func soakWatch(rng *rand.Rand, c *conn) error {
 		sep = "&"
 	}
 	wait := time.Duration(1+rng.IntN(500)) * time.Millisecond
-	if _, err := c.Write(request("GET", fmt.Sprintf("%s%sindex=%d&wait=%v", path, sep, a.index, wait), nil)); err != nil {
+	if _, err := c.Write(request("GET", fmt.Sprintf("%s%sindex=%d&wait=%v", path, sep, resp.index, wait), nil)); err != nil {
 		return err
 	}
 	if rng.IntN(2) == 0 {
@@ -191,5 +191,5 @@ func soakRequest(rng *rand.Rand) []byte {
 	case 2:
 		return request("DELETE", fmt.Sprintf("/v1/kv/bench/soak/%d", n), nil)
 	}
-	return request("PUT", fmt.Sprintf("/v1/kv/bench/soak/%d", n), valueOf(rng.Int()))
+	return request("PUT", fmt.Sprintf("/v1/kv/bench/soak/%d", n), nthValue(rng.Int()))
 }

@@ -46,30 +46,30 @@ func (p *process) stop() {
 
 // cluster is the cluster that -start starts: three servers and a client agent.
 type cluster struct {
-	dir     string
-	program string
-	agents  []*process
-	http    []string // by agent
-	dns     []string
-	join    []string // the flags that lead to the servers
+	dir       string
+	program   string
+	agents    []*process
+	http      []string // by agent
+	dns       []string
+	joinFlags []string // the flags that lead to the servers
 }
 
-const servers = 3
+const numServers = 3
 
 // startCluster builds the program, unless it is given, and starts the agents in
 // a temporary folder, on free ports. It tries a few times, because another
 // program may take a port before the agent uses it.
 func startCluster(ctx context.Context, program string) (c *cluster, err error) {
 	for range 3 {
-		if c, err = tryStart(ctx, program); !errors.Is(err, errEnded) {
+		if c, err = tryStart(ctx, program); !errors.Is(err, errExited) {
 			break
 		}
 	}
 	return c, err
 }
 
-// errEnded says that an agent could not start.
-var errEnded = errors.New("has ended")
+// errExited says that an agent could not start.
+var errExited = errors.New("has ended")
 
 func tryStart(ctx context.Context, program string) (c *cluster, err error) {
 	c = &cluster{program: program}
@@ -92,15 +92,15 @@ func tryStart(ctx context.Context, program string) (c *cluster, err error) {
 	if err := os.WriteFile(filepath.Join(c.dir, "limits.json"), limits, 0o600); err != nil {
 		return nil, err
 	}
-	for i := range servers {
-		if err := c.startAgent(fmt.Sprintf("s%d", i+1), true, fmt.Sprintf("-bootstrap-expect=%d", servers)); err != nil {
+	for i := range numServers {
+		if err := c.startAgent(fmt.Sprintf("s%d", i+1), true, fmt.Sprintf("-bootstrap-expect=%d", numServers)); err != nil {
 			return nil, err
 		}
 	}
 	if err := c.startAgent("client", false); err != nil {
 		return nil, err
 	}
-	return c, c.ready(ctx)
+	return c, c.waitReady(ctx)
 }
 
 // startAgent starts another agent, which joins the existing servers.
@@ -118,11 +118,11 @@ func (c *cluster) startAgent(name string, server bool, flags ...string) error {
 		flag("http-port", ports[0]), flag("dns-port", ports[1]), flag("server-port", ports[2]), flag("serf-lan-port", ports[3])}
 	if server {
 		args = append(args, "-server")
-		c.join = append(c.join, fmt.Sprintf("-retry-join=127.0.0.1:%d", ports[3]))
+		c.joinFlags = append(c.joinFlags, fmt.Sprintf("-retry-join=127.0.0.1:%d", ports[3]))
 	}
 	args = append(args, flags...)
 	args = append(args, flag("node", name), flag("data-dir", filepath.Join(c.dir, name)), "-retry-interval=200ms")
-	p, err := spawn(filepath.Join(c.dir, name+".log"), c.program, append(args, c.join...)...)
+	p, err := spawn(filepath.Join(c.dir, name+".log"), c.program, append(args, c.joinFlags...)...)
 	if err != nil {
 		return err
 	}
@@ -151,20 +151,20 @@ func freePort() (int, error) {
 	return 0, errors.New("no port is free over TCP and UDP")
 }
 
-// readyWithin bounds the start of the cluster.
-const readyWithin = 30 * time.Second
+// readyTimeout bounds the start of the cluster.
+const readyTimeout = 30 * time.Second
 
-// ready waits until the cluster has three voters and every agent knows the
+// waitReady waits until the cluster has three voters and every agent knows the
 // leader.
-func (c *cluster) ready(ctx context.Context) error {
-	deadline := time.Now().Add(readyWithin)
+func (c *cluster) waitReady(ctx context.Context) error {
+	deadline := time.Now().Add(readyTimeout)
 	for {
-		missing := c.missing()
-		if missing == nil {
+		notReady := c.checkReady()
+		if notReady == nil {
 			return nil
 		}
-		if errors.Is(missing, errEnded) || time.Now().After(deadline) {
-			return fmt.Errorf("the cluster is not ready: %w\n%s", missing, c.logs())
+		if errors.Is(notReady, errExited) || time.Now().After(deadline) {
+			return fmt.Errorf("the cluster is not ready: %w\n%s", notReady, c.logs())
 		}
 		if err := pause(ctx, 50*time.Millisecond); err != nil {
 			return err
@@ -182,23 +182,23 @@ func (c *cluster) logs() string {
 	return all.String()
 }
 
-func (c *cluster) missing() error {
+func (c *cluster) checkReady() error {
 	for i, addr := range c.http {
 		select {
 		case <-c.agents[i].done:
-			return fmt.Errorf("the agent at %s %w", addr, errEnded)
+			return fmt.Errorf("the agent at %s %w", addr, errExited)
 		default:
 		}
 	}
 	for _, addr := range c.http {
-		if a, err := ask(addr, "GET", "/v1/status/leader", nil); err != nil {
+		if resp, err := requestOnce(addr, "GET", "/v1/status/leader", nil); err != nil {
 			return err
-		} else if len(a.body) <= len(`""`) {
+		} else if len(resp.body) <= len(`""`) {
 			return fmt.Errorf("no leader is known at %s", addr)
 		}
-		if a, err := ask(addr, "GET", "/v1/status/peers", nil); err != nil {
+		if resp, err := requestOnce(addr, "GET", "/v1/status/peers", nil); err != nil {
 			return err
-		} else if n := countQuoted(a.body); n != servers {
+		} else if n := countQuoted(resp.body); n != numServers {
 			return fmt.Errorf("%d voters at %s", n, addr)
 		}
 	}
@@ -218,7 +218,7 @@ func countQuoted(b []byte) int {
 
 // targets returns the leader, a follower and the client agent.
 func (c *cluster) targets() ([]target, error) {
-	all, err := targetsAt(c.http, c.dns)
+	all, err := resolveTargets(c.http, c.dns)
 	if err != nil {
 		return nil, err
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	stepWait   = 10 * time.Minute // for each step at most
-	memoryRest = 3 * time.Second  // before memory is measured
+	stepTimeout      = 10 * time.Minute // for each step at most
+	memorySettleTime = 3 * time.Second  // before memory is measured
 )
 
 // stepLine formats a line of the report: the step, its duration, the longest
@@ -19,56 +19,56 @@ const (
 // leaders.
 const stepLine = "%-36s %10s %14s %15s %13s\n"
 
-// tellSteps prints the head of the report.
-func (b *bench) tellSteps() {
+// printStepHeader prints the head of the report.
+func (b *bench) printStepHeader() {
 	fmt.Fprintf(b.out, stepLine, "", "took", "longest wait", "writes beside", "new leaders")
 }
 
-// step runs a step while other clients write, and prints a line.
-func (b *bench) step(ctx context.Context, name string, rate int, do func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, stepWait)
+// runStep runs a step while other clients write, and prints a line.
+func (b *bench) runStep(ctx context.Context, name string, rate int, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	before, err := termAt(b.cluster.http)
+	before, err := highestTerm(b.cluster.http)
 	if err != nil {
 		return err
 	}
-	beside := startWriters(b.cluster.http[:servers], rate)
-	began := time.Now()
+	background := startWriters(b.cluster.http[:numServers], rate)
+	start := time.Now()
 	err = do(ctx)
-	took := time.Since(began)
-	waited, writes := beside.stop()
+	elapsed := time.Since(start)
+	longestWait, writes := background.stop()
 	if err != nil {
 		return err
 	}
-	after, err := termAt(b.cluster.http)
+	after, err := highestTerm(b.cluster.http)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, stepLine, name, seconds(took), seconds(waited), fmt.Sprint(writes), fmt.Sprint(after-before))
+	fmt.Fprintf(b.out, stepLine, name, seconds(elapsed), seconds(longestWait), fmt.Sprint(writes), fmt.Sprint(after-before))
 	return nil
 }
 
 func seconds(d time.Duration) string { return fmt.Sprintf("%.2f s", d.Seconds()) }
 
-// tellMemory prints the current and the maximum memory of each server.
-func (b *bench) tellMemory(ctx context.Context) error {
-	if err := pause(ctx, memoryRest); err != nil {
+// printMemory prints the current and the maximum memory of each server.
+func (b *bench) printMemory(ctx context.Context) error {
+	if err := pause(ctx, memorySettleTime); err != nil {
 		return err
 	}
-	var each []string
+	var usage []string
 	for _, p := range b.cluster.agents {
 		if pid := p.cmd.Process.Pid; p.server {
-			each = append(each, fmt.Sprintf("%s %d (%d)", p.name(), rssOf(pid)>>20, peakOf(pid)>>20))
+			usage = append(usage, fmt.Sprintf("%s %d (%d)", p.name(), residentBytes(pid)>>20, peakResidentBytes(pid)>>20))
 		}
 	}
-	fmt.Fprintf(b.out, "  MiB that each holds, and held at most: %s\n", strings.Join(each, ", "))
+	fmt.Fprintf(b.out, "  MiB that each holds, and held at most: %s\n", strings.Join(usage, ", "))
 	return nil
 }
 
-// termAt returns the highest term that one of the agents knows.
-func termAt(addrs []string) (term int, err error) {
+// highestTerm returns the highest term that one of the agents knows.
+func highestTerm(addrs []string) (term int, err error) {
 	for _, addr := range addrs {
-		a, e := ask(addr, "GET", "/v1/agent/self", nil)
+		resp, e := requestOnce(addr, "GET", "/v1/agent/self", nil)
 		if e != nil {
 			err = e
 			continue
@@ -80,7 +80,7 @@ func termAt(addrs []string) (term int, err error) {
 				}
 			}
 		}
-		if e := json.Unmarshal(a.body, &self); e != nil {
+		if e := json.Unmarshal(resp.body, &self); e != nil {
 			return 0, fmt.Errorf("%s: /v1/agent/self: %w", addr, e)
 		}
 		term = max(term, self.Stats.Raft.Term)

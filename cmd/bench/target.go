@@ -24,14 +24,14 @@ type target struct {
 func (t target) cpu() time.Duration {
 	var sum time.Duration
 	for _, pid := range t.pids {
-		sum += cpuOf(pid)
+		sum += cpuTime(pid)
 	}
 	return sum
 }
 
-// roleOf asks an agent for its role.
-func roleOf(addr string) (string, error) {
-	a, err := ask(addr, "GET", "/v1/agent/self", nil)
+// queryRole asks an agent for its role.
+func queryRole(addr string) (string, error) {
+	resp, err := requestOnce(addr, "GET", "/v1/agent/self", nil)
 	if err != nil {
 		return "", err
 	}
@@ -39,7 +39,7 @@ func roleOf(addr string) (string, error) {
 		Config struct{ Server bool }
 		Stats  map[string]map[string]string
 	}
-	if err := json.Unmarshal(a.body, &self); err != nil {
+	if err := json.Unmarshal(resp.body, &self); err != nil {
 		return "", fmt.Errorf("%s: /v1/agent/self: %w", addr, err)
 	}
 	switch {
@@ -51,13 +51,13 @@ func roleOf(addr string) (string, error) {
 	return "follower", nil
 }
 
-// targetsAt returns the agents at the addresses, and names them after their
+// resolveTargets returns the agents at the addresses, and names them after their
 // roles. dns may have fewer addresses.
-func targetsAt(http, dns []string) ([]target, error) {
+func resolveTargets(http, dns []string) ([]target, error) {
 	count := map[string]int{}
 	var ts []target
 	for i, addr := range http {
-		role, err := roleOf(addr)
+		role, err := queryRole(addr)
 		if err != nil {
 			return nil, err
 		}

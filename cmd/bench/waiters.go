@@ -17,8 +17,8 @@ import (
 // times to hold waiters, because the number of sockets of a process is limited.
 const holdCommand = "hold"
 
-// heldByOne is the number of waiters in one process.
-const heldByOne = 8000
+// waitersPerProcess is the number of waiters in one process.
+const waitersPerProcess = 8000
 
 // hold opens many blocking queries for the key. It prints a line when all have
 // been sent, and a line with the time whenever all have been answered. It ends
@@ -40,7 +40,7 @@ func hold(args []string) error {
 	if err != nil {
 		return err
 	}
-	c, err := gather(args[0], from, n, index)
+	c, err := startWatchers(args[0], from, n, index)
 	if err != nil {
 		return err
 	}
@@ -48,14 +48,14 @@ func hold(args []string) error {
 	go func() { io.Copy(io.Discard, os.Stdin); cancel() }()
 	fmt.Println("asked")
 	for {
-		at, err := c.wait(ctx)
+		times, err := c.wait(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		fmt.Println(at[len(at)-1].UnixNano())
+		fmt.Println(times[len(times)-1].UnixNano())
 	}
 }
 
@@ -85,24 +85,24 @@ func startHolder(addr, from string, n int, index uint64) (*holder, error) {
 	if err := h.cmd.Start(); err != nil {
 		return nil, err
 	}
-	if _, err := h.line(); err != nil {
+	if _, err := h.readLine(); err != nil {
 		h.stop()
 		return nil, err
 	}
 	return h, nil
 }
 
-func (h *holder) line() (string, error) {
+func (h *holder) readLine() (string, error) {
 	if !h.lines.Scan() {
 		return "", errors.New("a process that holds waiters has ended")
 	}
 	return h.lines.Text(), nil
 }
 
-// woken waits until all waiters have been woken, and returns the time of the
+// waitWoken waits until all waiters have been woken, and returns the time of the
 // last one.
-func (h *holder) woken() (time.Time, error) {
-	line, err := h.line()
+func (h *holder) waitWoken() (time.Time, error) {
+	line, err := h.readLine()
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -115,77 +115,77 @@ func (h *holder) stop() {
 	h.cmd.Wait()
 }
 
-// holdWaiters measures the memory of many blocking queries on the servers, and
+// runWaiters measures the memory of many blocking queries on the servers, and
 // how they affect writes. The queries are spread over the servers, because each
 // takes a file descriptor.
-func holdWaiters(ctx context.Context, b *bench) error {
-	var at []target
+func runWaiters(ctx context.Context, b *bench) error {
+	var targets []target
 	for _, t := range b.targets {
 		if t.role != "client" {
-			at = append(at, t)
+			targets = append(targets, t)
 		}
 	}
 	if b.cluster != nil {
-		at = nil
-		for i := range servers {
-			at = append(at, target{http: b.cluster.http[i], pids: b.cluster.pids()[i : i+1]})
+		targets = nil
+		for i := range numServers {
+			targets = append(targets, target{http: b.cluster.http[i], pids: b.cluster.pids()[i : i+1]})
 		}
 	}
-	index, err := touch(at[0].http)
+	index, err := touch(targets[0].http)
 	if err != nil {
 		return err
 	}
-	defer empty(at[0].http)
-	if err := b.tellWriter(ctx, at[0], "nobody waits"); err != nil {
+	defer cleanUp(targets[0].http)
+	if err := b.printWriteLatency(ctx, targets[0], "nobody waits"); err != nil {
 		return err
 	}
-	before, err := footprints(at)
+	before, err := totalFootprint(targets)
 	if err != nil {
 		return err
 	}
-	began := time.Now()
+	start := time.Now()
 	var holders []*holder
 	defer func() {
 		for _, h := range holders {
 			h.stop()
 		}
 	}()
-	for left := b.waiters; left > 0; left -= heldByOne {
+	for left := b.waiters; left > 0; left -= waitersPerProcess {
 		i := len(holders)
-		h, err := startHolder(at[i%len(at)].http, fmt.Sprintf("127.0.1.%d", i+1), min(left, heldByOne), index)
+		h, err := startHolder(targets[i%len(targets)].http, fmt.Sprintf("127.0.1.%d", i+1), min(left, waitersPerProcess), index)
 		if err != nil {
 			return err
 		}
 		holders = append(holders, h)
 	}
-	fmt.Fprintf(b.out, "%d waiters at %d servers, asked within %v\n", b.waiters, len(at), time.Since(began).Round(time.Millisecond))
+	fmt.Fprintf(b.out, "%d waiters at %d servers, asked within %v\n", b.waiters, len(targets), time.Since(start).Round(time.Millisecond))
 	if err := pause(ctx, 3*time.Second); err != nil {
 		return err
 	}
-	after, err := footprints(at)
+	after, err := totalFootprint(targets)
 	if err != nil {
 		return err
 	}
-	tellFootprint(b.out, b.waiters, before, after)
-	if err := b.tellWriter(ctx, at[0], fmt.Sprintf("%d wait for another key", b.waiters)); err != nil {
+	printFootprint(b.out, b.waiters, before, after)
+	if err := b.printWriteLatency(ctx, targets[0], fmt.Sprintf("%d wait for another key", b.waiters)); err != nil {
 		return err
 	}
-	return b.wakeAll(ctx, at[0], holders)
+	return b.wakeAll(ctx, targets[0], holders)
 }
 
-// tellWriter prints the latency of one writer, for keys without waiters.
-func (b *bench) tellWriter(ctx context.Context, t target, while string) error {
+// printWriteLatency prints the latency of one writer, for keys without waiters.
+func (b *bench) printWriteLatency(ctx context.Context, t target, label string) error {
 	s, err := closedLoop(ctx, 1, b.span, httpLoad(t.http, putRequests()), t.cpu)
 	if err != nil {
 		return err
 	}
-	tellSample(b.out, s, while)
+	printSample(b.out, s, label)
 	return s.err
 }
 
-func tellSample(out io.Writer, s *sample, while string) {
+func printSample(out io.Writer, s *sample, label string) {
 	times := s.times.Summary()
-	fmt.Fprintf(out, "one writer, %s: p50 %v  p99 %v  max %v\n", while,
+	fmt.Fprintf(out, "one writer, %s: p50 %v  p99 %v  max %v\n", label,
 		times.Quantile(0.5).Round(time.Microsecond), times.Quantile(0.99).Round(time.Microsecond), times.Max.Round(time.Microsecond))
 }
 
@@ -195,22 +195,22 @@ func (b *bench) wakeAll(ctx context.Context, t target, holders []*holder) error 
 		s   *sample
 		err error
 	}
-	beside := make(chan outcome, 1)
+	background := make(chan outcome, 1)
 	go func() {
 		s, err := closedLoop(ctx, 1, span{0, 4 * time.Second}, httpLoad(t.http, putRequests()), t.cpu)
-		beside <- outcome{s, err}
+		background <- outcome{s, err}
 	}()
 	for range 2 {
 		if err := pause(ctx, time.Second); err != nil {
 			return err
 		}
-		began := time.Now()
-		if _, err := ask(t.http, "PUT", "/v1/kv/"+watchedKey, news()); err != nil {
+		start := time.Now()
+		if _, err := requestOnce(t.http, "PUT", "/v1/kv/"+watchedKey, uniqueValue()); err != nil {
 			return err
 		}
-		answered, last := time.Since(began), began
+		writeTime, last := time.Since(start), start
 		for _, h := range holders {
-			at, err := h.woken()
+			at, err := h.waitWoken()
 			if err != nil {
 				return err
 			}
@@ -219,12 +219,12 @@ func (b *bench) wakeAll(ctx context.Context, t target, holders []*holder) error 
 			}
 		}
 		fmt.Fprintf(b.out, "a write to their key: answered after %v, the last of %d woken after %v\n",
-			answered.Round(time.Microsecond), b.waiters, last.Sub(began).Round(time.Millisecond))
+			writeTime.Round(time.Microsecond), b.waiters, last.Sub(start).Round(time.Millisecond))
 	}
-	o := <-beside
+	o := <-background
 	if o.err != nil {
 		return o.err
 	}
-	tellSample(b.out, o.s, "meanwhile")
+	printSample(b.out, o.s, "meanwhile")
 	return nil
 }

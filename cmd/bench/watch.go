@@ -17,29 +17,29 @@ const watchedKey = "bench/watched"
 // a header line, because there may be many watchers.
 const watchBuffer = 512
 
-// A crowd is a group of connections, each with a blocking query for the same
+// A watcherGroup is a group of connections, each with a blocking query for the same
 // key.
-type crowd struct {
+type watcherGroup struct {
 	conns   []*conn
-	woken   chan wake
+	woken   chan wakeup
 	running sync.WaitGroup
 }
 
-// wake is one answer to a watcher.
-type wake struct {
+// wakeup is one answer to a watcher.
+type wakeup struct {
 	at  time.Time // of its first byte
 	err error
 }
 
-// gather opens n watchers of the key at the agent addr. They wait for a change
+// startWatchers opens n watchers of the key at the agent addr. They wait for a change
 // after index. from is the local address; if it is not valid, the system
 // chooses one.
-func gather(addr string, from netip.Addr, n int, index uint64) (*crowd, error) {
+func startWatchers(addr string, from netip.Addr, n int, index uint64) (*watcherGroup, error) {
 	d := net.Dialer{Timeout: dialTimeout}
 	if from.IsValid() {
 		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
 	}
-	c := &crowd{woken: make(chan wake, n)}
+	c := &watcherGroup{woken: make(chan wakeup, n)}
 	for range n {
 		nc, err := d.Dial("tcp", addr)
 		if err != nil {
@@ -65,48 +65,48 @@ func watchRequest(index uint64) []byte {
 
 // watch reads answers, and sends the query again, until the connection is
 // closed.
-func (c *crowd) watch(w *conn) {
+func (c *watcherGroup) watch(w *conn) {
 	for {
-		err := w.arrived()
+		err := w.awaitFirstByte()
 		at := time.Now()
-		var a reply
+		var resp response
 		if err == nil {
-			a, err = w.read()
+			resp, err = w.read()
 		}
-		if err == nil && a.status != 200 {
-			err = fmt.Errorf("watcher: %d %.100s", a.status, a.body)
+		if err == nil && resp.status != 200 {
+			err = fmt.Errorf("watcher: %d %.100s", resp.status, resp.body)
 		}
-		c.woken <- wake{at, err}
+		c.woken <- wakeup{at, err}
 		if err != nil {
 			return
 		}
-		if _, err := w.Write(watchRequest(a.index)); err != nil {
+		if _, err := w.Write(watchRequest(resp.index)); err != nil {
 			return // the next read would fail too
 		}
 	}
 }
 
 // wait waits until each watcher has been woken, and returns the times in order.
-func (c *crowd) wait(ctx context.Context) ([]time.Time, error) {
-	var at []time.Time
+func (c *watcherGroup) wait(ctx context.Context) ([]time.Time, error) {
+	var times []time.Time
 	for range c.conns {
 		select {
 		case w := <-c.woken:
 			if w.err != nil {
 				return nil, w.err
 			}
-			at = append(at, w.at)
+			times = append(times, w.at)
 		case <-time.After(time.Minute):
-			return nil, fmt.Errorf("%d of %d watchers were woken within a minute", len(at), len(c.conns))
+			return nil, fmt.Errorf("%d of %d watchers were woken within a minute", len(times), len(c.conns))
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
 	}
-	slices.SortFunc(at, time.Time.Compare)
-	return at, nil
+	slices.SortFunc(times, time.Time.Compare)
+	return times, nil
 }
 
-func (c *crowd) close() {
+func (c *watcherGroup) close() {
 	for _, w := range c.conns {
 		w.Close()
 	}
@@ -118,16 +118,16 @@ func (c *crowd) close() {
 	close(c.woken)
 }
 
-// news returns a value that is different from all earlier ones.
-func news() []byte { return valueOf(int(time.Now().UnixNano())) }
+// uniqueValue returns a value that is different from all earlier ones.
+func uniqueValue() []byte { return nthValue(int(time.Now().UnixNano())) }
 
 // touch writes the watched key and returns its index.
 func touch(addr string) (uint64, error) {
-	if _, err := ask(addr, "PUT", "/v1/kv/"+watchedKey, news()); err != nil {
+	if _, err := requestOnce(addr, "PUT", "/v1/kv/"+watchedKey, uniqueValue()); err != nil {
 		return 0, err
 	}
-	a, err := ask(addr, "GET", "/v1/kv/"+watchedKey, nil)
-	return a.index, err
+	resp, err := requestOnce(addr, "GET", "/v1/kv/"+watchedKey, nil)
+	return resp.index, err
 }
 
 // The fan-out is measured several times, and the median counts.
@@ -143,7 +143,7 @@ func fanOut(ctx context.Context, b *bench, t target) (*sample, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := gather(t.http, netip.Addr{}, b.watchers, index)
+	c, err := startWatchers(t.http, netip.Addr{}, b.watchers, index)
 	if err != nil {
 		return nil, err
 	}
@@ -153,8 +153,8 @@ func fanOut(ctx context.Context, b *bench, t target) (*sample, error) {
 		if err := pause(ctx, settleTime); err != nil {
 			return nil, err
 		}
-		s, used, began := &sample{}, t.cpu(), time.Now()
-		if _, err := ask(t.http, "PUT", "/v1/kv/"+watchedKey, news()); err != nil {
+		s, cpuBefore, start := &sample{}, t.cpu(), time.Now()
+		if _, err := requestOnce(t.http, "PUT", "/v1/kv/"+watchedKey, uniqueValue()); err != nil {
 			return nil, err
 		}
 		at, err := c.wait(ctx)
@@ -162,9 +162,9 @@ func fanOut(ctx context.Context, b *bench, t target) (*sample, error) {
 			return nil, err
 		}
 		for _, at := range at {
-			s.times.Add(at.Sub(began))
+			s.times.Add(at.Sub(start))
 		}
-		s.cpu = t.cpu() - used
+		s.cpu = t.cpu() - cpuBefore
 		writes = append(writes, s)
 	}
 	slices.SortFunc(writes, func(a, b *sample) int { return int(a.times.Summary().Max - b.times.Summary().Max) })

@@ -9,10 +9,10 @@ import (
 
 // workload is one line of the table.
 type workload struct {
-	name  string
-	about string
-	conns int // 0 means -conns
-	bare  bool
+	name        string
+	description string
+	conns       int // 0 means -conns
+	bare        bool
 	// consul has the results of Consul 1.13 on two cores, with three server
 	// processes and 64 connections, by role of the target. They are only for
 	// comparison.
@@ -55,11 +55,11 @@ var workloads = []workload{
 
 // longRuns are workloads with their own report.
 var longRuns = map[string]func(ctx context.Context, b *bench) error{
-	"waiters":  holdWaiters,
-	"soak":     soak,
-	"large":    large,
-	"services": registerMany,
-	"storm":    storm,
+	"waiters":  runWaiters,
+	"soak":     runSoak,
+	"large":    runLarge,
+	"services": runServices,
+	"storm":    runStorm,
 }
 
 func overHTTP(requests [][]byte) func(context.Context, *bench, target) (*sample, error) {
@@ -77,9 +77,9 @@ func overDNS(qtype uint16) func(context.Context, *bench, target) (*sample, error
 	}
 }
 
-// choose returns the workloads with the given names, which are separated by
+// selectWorkloads returns the workloads with the given names, which are separated by
 // commas. "" means all workloads of the table.
-func choose(names string) ([]workload, error) {
+func selectWorkloads(names string) ([]workload, error) {
 	if names == "" {
 		return workloads, nil
 	}

@@ -12,7 +12,7 @@ import (
 // longest wait for an answer.
 type writers struct {
 	running sync.WaitGroup
-	ended   chan struct{}
+	done    chan struct{}
 	longest atomic.Int64 // nanoseconds
 	written atomic.Int64
 }
@@ -24,13 +24,13 @@ const rateWriters = 64
 // as it has its answer. If rate is not 0, it starts rateWriters writers, which
 // together make that many writes per second.
 func startWriters(addrs []string, rate int) *writers {
-	w := &writers{ended: make(chan struct{})}
-	n, every := len(addrs), time.Duration(0)
+	w := &writers{done: make(chan struct{})}
+	n, interval := len(addrs), time.Duration(0)
 	if rate > 0 {
-		n, every = rateWriters, time.Second*rateWriters/time.Duration(rate)
+		n, interval = rateWriters, time.Second*rateWriters/time.Duration(rate)
 	}
 	for i := range n {
-		w.running.Go(func() { w.write(addrs[i%len(addrs)], fmt.Sprintf("bench/beside/%d", i), every) })
+		w.running.Go(func() { w.write(addrs[i%len(addrs)], fmt.Sprintf("bench/beside/%d", i), interval) })
 	}
 	return w
 }
@@ -38,18 +38,18 @@ func startWriters(addrs []string, rate int) *writers {
 // write writes a key again and again until the writers are stopped. It repeats
 // a failed write. The whole time until the write succeeds counts as one wait,
 // as it would for a user.
-func (w *writers) write(addr, key string, every time.Duration) {
+func (w *writers) write(addr, key string, interval time.Duration) {
 	var c *conn
 	next := time.Now()
-	from := next
-	for n := 0; !w.over(); n++ {
-		if every > 0 {
-			next = next.Add(every)
-			if late := time.Since(next); late > every {
+	start := next
+	for n := 0; !w.stopped(); n++ {
+		if interval > 0 {
+			next = next.Add(interval)
+			if late := time.Since(next); late > interval {
 				next = time.Now()
 			}
 			time.Sleep(time.Until(next))
-			from = time.Now()
+			start = time.Now()
 		}
 		for {
 			err := errors.New("not connected")
@@ -57,19 +57,19 @@ func (w *writers) write(addr, key string, every time.Duration) {
 				c, err = dial(addr, 4096)
 			}
 			if c != nil {
-				if _, err = c.must(request("PUT", "/v1/kv/"+key, valueOf(n))); err != nil {
+				if _, err = c.doOK(request("PUT", "/v1/kv/"+key, nthValue(n))); err != nil {
 					c.Close()
 					c = nil
 				}
 			}
 			now := time.Now()
-			w.note(now.Sub(from))
+			w.recordWait(now.Sub(start))
 			if err == nil {
-				from = now
+				start = now
 				w.written.Add(1)
 				break
 			}
-			if w.over() {
+			if w.stopped() {
 				return
 			}
 			time.Sleep(10 * time.Millisecond)
@@ -80,17 +80,17 @@ func (w *writers) write(addr, key string, every time.Duration) {
 	}
 }
 
-func (w *writers) over() bool {
+func (w *writers) stopped() bool {
 	select {
-	case <-w.ended:
+	case <-w.done:
 		return true
 	default:
 		return false
 	}
 }
 
-// note updates the longest wait.
-func (w *writers) note(d time.Duration) {
+// recordWait updates the longest wait.
+func (w *writers) recordWait(d time.Duration) {
 	for {
 		old := w.longest.Load()
 		if int64(d) <= old || w.longest.CompareAndSwap(old, int64(d)) {
@@ -102,13 +102,13 @@ func (w *writers) note(d time.Duration) {
 // stop ends the writers. It returns the longest wait and the number of
 // successful writes.
 func (w *writers) stop() (longest time.Duration, written int64) {
-	close(w.ended)
+	close(w.done)
 	w.running.Wait()
 	return time.Duration(w.longest.Load()), w.written.Load()
 }
 
-// eachWorker runs n workers and returns all their errors.
-func eachWorker(n int, work func(worker int) error) error {
+// runWorkers runs n workers and returns all their errors.
+func runWorkers(n int, work func(worker int) error) error {
 	errs := make([]error, n)
 	var running sync.WaitGroup
 	for i := range n {

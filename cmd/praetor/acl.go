@@ -41,7 +41,7 @@ is random, or the UUID in the argument, in a file or on the standard input.
 				return err
 			}
 			t, err := c.client.ACL.Bootstrap(ctx, secret)
-			return out.result(c, t, nil, err)
+			return out.printResult(c, t, nil, err)
 		}
 	},
 }
@@ -52,7 +52,7 @@ func bootstrapSecret(c *invocation) (string, error) {
 		return "", nil
 	case len(c.args) > 1:
 		return "", usageError("at most one argument is allowed, after the options")
-	case c.args[0] == "-" || wholeID.MatchString(c.args[0]):
+	case c.args[0] == "-" || uuidPattern.MatchString(c.args[0]):
 		return readSecret(c, c.args[0])
 	}
 	return readSecret(c, "@"+strings.TrimPrefix(c.args[0], "@"))
@@ -81,14 +81,14 @@ recovery, replication or config_file_service_registration. "" clears it.
 }
 
 func setAgentToken(ctx context.Context, c *invocation) error {
-	if len(c.args) != 2 || wholeID.MatchString(c.args[0]) { // a secret must not get into the URL
+	if len(c.args) != 2 || uuidPattern.MatchString(c.args[0]) { // a secret must not get into the URL
 		return usageError("a type and then a secret are needed, after the options")
 	}
 	secret, err := readSecret(c, c.args[1])
 	if err != nil {
 		return err
 	}
-	warnings, err := c.client.ACL.SetAgentToken(ctx, tokenPurpose(c.args[0]), secret)
+	warnings, err := c.client.ACL.SetAgentToken(ctx, apiTokenType(c.args[0]), secret)
 	if err != nil {
 		return err
 	}
@@ -97,8 +97,8 @@ func setAgentToken(ctx context.Context, c *invocation) error {
 	return nil
 }
 
-// tokenPurpose returns the API's name for a type of the command line.
-func tokenPurpose(name string) string {
+// apiTokenType returns the API's name for a type of the command line.
+func apiTokenType(name string) string {
 	if name == "recovery" || name == "master" {
 		return "agent_recovery"
 	}
@@ -119,7 +119,7 @@ is no. Every token may ask about itself.
 	options: func(fs *flag.FlagSet) action {
 		as := fs.String("as", "", "ask about the agent's token of this `type`, such as dns or agent")
 		asJSON := formatFlag(fs)
-		return func(ctx context.Context, c *invocation) error { return aclExplain(ctx, c, tokenPurpose(*as), *asJSON) }
+		return func(ctx context.Context, c *invocation) error { return aclExplain(ctx, c, apiTokenType(*as), *asJSON) }
 	},
 }
 
@@ -141,26 +141,26 @@ func aclExplain(ctx context.Context, c *invocation, as string, asJSON bool) erro
 	if asJSON {
 		err = printJSON(c.stdout, e)
 	} else {
-		explanationSheet(e).print(c.stdout, "")
+		formatExplanation(e).print(c.stdout, "")
 		c.warn(e.Warnings)
 	}
 	if err == nil && e.Allow != nil && !*e.Allow {
-		return errNothing
+		return errNegativeResult
 	}
 	return err
 }
 
-func explanationSheet(e api.Explanation) *sheet {
-	s := &sheet{width: 16}
-	s.field("AccessorID", e.AccessorID)
-	s.optional("Description", e.Description)
-	s.field("Token from", e.Origin)
-	s.field("Default policy", e.DefaultPolicy)
-	s.list("Rules from", e.Sources)
+func formatExplanation(e api.Explanation) *textBlock {
+	s := &textBlock{width: 16}
+	s.addField("AccessorID", e.AccessorID)
+	s.addOptional("Description", e.Description)
+	s.addField("Token from", e.Origin)
+	s.addField("Default policy", e.DefaultPolicy)
+	s.addList("Rules from", e.Sources)
 	if e.Allow != nil {
-		s.field(map[bool]string{true: "Allowed", false: "Denied"}[*e.Allow], e.Question)
-		s.field("Reason", e.Reason)
-		s.list("Rules that would allow it, but lose", e.Hidden)
+		s.addField(map[bool]string{true: "Allowed", false: "Denied"}[*e.Allow], e.Question)
+		s.addField("Reason", e.Reason)
+		s.addList("Rules that would allow it, but lose", e.Hidden)
 	}
 	return s
 }

@@ -25,21 +25,21 @@ import (
 //	issuer          writes ci.json for an auth method, and a jwt with its input as claims
 //	mode NAME       shows who may read a file
 func TestACLCommands(t *testing.T) {
-	program(t)
+	binaryPath(t)
 	scripts, _ := filepath.Abs("testdata/acl")
 	script.RunDir(t, scripts, "*.txt", func(t *testing.T) func(script.Command) string {
-		p := dev(t, `-hcl=acl { enabled = true, default_policy = "deny" }`)
+		p := startDevAgent(t, `-hcl=acl { enabled = true, default_policy = "deny" }`)
 		t.Setenv("CONSUL_HTTP_ADDR", p.ip)
 		t.Setenv("CONSUL_HTTP_TOKEN", "")
 		t.Setenv("CONSUL_HTTP_TOKEN_FILE", "")
-		d, ids := &desk{t: t, dir: t.TempDir()}, randomIDs{}
+		d, ids := &workDir{t: t, dir: t.TempDir()}, randomIDs{}
 		t.Chdir(d.dir)
 		return func(c script.Command) string {
 			switch c.Verb {
 			case "file":
-				d.write(c.Arg(0), ids.fill(c.Input))
+				d.write(c.Arg(0), ids.expand(c.Input))
 			case "env":
-				t.Setenv(c.Arg(0), ids.fill(c.Arg(1)))
+				t.Setenv(c.Arg(0), ids.expand(c.Arg(1)))
 			case "issuer":
 				d.issueJWT(c.Input)
 			case "mode":
@@ -50,10 +50,10 @@ func TestACLCommands(t *testing.T) {
 				return info.Mode().String()
 			default:
 				var out bytes.Buffer
-				if code := run(t.Context(), textsOf(c.Args, ids.fill), streams{strings.NewReader(c.Input), &out, &out}); code != 0 {
+				if code := run(t.Context(), mapToStrings(c.Args, ids.expand), streams{strings.NewReader(c.Input), &out, &out}); code != 0 {
 					fmt.Fprintln(&out, "exit", code)
 				}
-				return ids.hide(out.String())
+				return ids.replaceIDs(out.String())
 			}
 			return ""
 		}
@@ -69,7 +69,7 @@ var (
 	printedUsage   = regexp.MustCompile(`Usage: .*\nRun .*\n`)
 )
 
-func (ids randomIDs) hide(out string) string {
+func (ids randomIDs) replaceIDs(out string) string {
 	out = printedVarying.ReplaceAllString(printedUsage.ReplaceAllString(out, ""), "$1...")
 	return printedID.ReplaceAllStringFunc(out, func(id string) string {
 		if strings.Contains(id, "-0000-0000-0000-") {
@@ -82,14 +82,14 @@ func (ids randomIDs) hide(out string) string {
 	})
 }
 
-func (ids randomIDs) fill(s string) string {
+func (ids randomIDs) expand(s string) string {
 	for id, placeholder := range ids {
 		s = strings.ReplaceAll(s, placeholder, id)
 	}
 	return s
 }
 
-func (d *desk) issueJWT(claims string) {
+func (d *workDir) issueJWT(claims string) {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	der, _ := x509.MarshalPKIXPublicKey(key.Public())
 	d.write("ci.json", fmt.Sprintf(`{"JWTValidationPubKeys": [%q], "JWTSupportedAlgs": ["EdDSA"], "ClaimMappings": {"sub": "name"}}`,

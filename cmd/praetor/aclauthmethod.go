@@ -14,8 +14,8 @@ var methodKind = aclKind[client.AuthMethod]{
 	word: "auth-method", idFlag: "name", example: "-name=ci",
 	table: func(a client.ACL) client.ACLTable[client.AuthMethod] { return a.AuthMethods },
 	id:    func(m *client.AuthMethod) string { return m.Name },
-	bare:  func(m *client.AuthMethod) *client.AuthMethod { return &client.AuthMethod{Type: m.Type} },
-	edit:  editMethod, sheet: methodSheet,
+	reset: func(m *client.AuthMethod) *client.AuthMethod { return &client.AuthMethod{Type: m.Type} },
+	edit:  editMethod, format: formatMethod,
 	aboutCreate: `
 Creates an auth method, which says whose JWTs 'praetor login' accepts. Its
 binding rules say what their owners get. Deleting the method deletes these
@@ -48,7 +48,7 @@ func editMethod(fs *flag.FlagSet, update bool) edit[client.AuthMethod] {
 		fs.String(o.name, "", o.usage)
 	}
 	return func(_ context.Context, c *invocation, m *client.AuthMethod) (err error) {
-		setGiven(fs, map[string]*string{
+		copySetFlags(fs, map[string]*string{
 			"name": &m.Name, "description": &m.Description, "type": &m.Type, "display-name": &m.DisplayName,
 			"max-token-ttl": &m.MaxTokenTTL, "token-locality": &m.TokenLocality,
 		})
@@ -62,7 +62,7 @@ func editMethod(fs *flag.FlagSet, update bool) edit[client.AuthMethod] {
 
 // methodConfig reads a Config, and puts the options for Kubernetes into it.
 func methodConfig(fs *flag.FlagSet, c *invocation, source string) (json.RawMessage, error) {
-	text, err := optionText(c, "config", source)
+	text, err := readTextFlag(c, "config", source)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func methodConfig(fs *flag.FlagSet, c *invocation, source string) (json.RawMessa
 		config = map[string]any{}
 	}
 	for _, o := range kubernetesOptions {
-		if isGiven(fs, o.name) {
+		if isFlagSet(fs, o.name) {
 			if config[o.field], err = readSecret(c, fs.Lookup(o.name).Value.String()); err != nil {
 				return nil, fmt.Errorf("-%s: %w", o.name, err)
 			}
@@ -83,15 +83,15 @@ func methodConfig(fs *flag.FlagSet, c *invocation, source string) (json.RawMessa
 	return json.Marshal(config)
 }
 
-func methodSheet(m *client.AuthMethod, meta bool) *sheet {
-	s := &sheet{width: 15, title: "Name"}
-	s.field("Name", m.Name)
-	s.field("Type", m.Type)
-	s.optional("DisplayName", m.DisplayName)
-	s.field("Description", m.Description)
-	s.optional("MaxTokenTTL", m.MaxTokenTTL)
-	s.optional("TokenLocality", m.TokenLocality)
-	s.stamp(m.Stamp, meta)
+func formatMethod(m *client.AuthMethod, meta bool) *textBlock {
+	s := &textBlock{width: 15, title: "Name"}
+	s.addField("Name", m.Name)
+	s.addField("Type", m.Type)
+	s.addOptional("DisplayName", m.DisplayName)
+	s.addField("Description", m.Description)
+	s.addOptional("MaxTokenTTL", m.MaxTokenTTL)
+	s.addOptional("TokenLocality", m.TokenLocality)
+	s.addStamp(m.Stamp, meta)
 	if m.Config != nil {
 		b, _ := json.MarshalIndent(m.Config, "", "  ") // it was decoded from JSON
 		s.text("Config", string(b))
@@ -104,8 +104,8 @@ var bindingKind = aclKind[client.BindingRule]{
 	table:   func(a client.ACL) client.ACLTable[client.BindingRule] { return a.BindingRules },
 	id:      func(b *client.BindingRule) string { return b.ID },
 	filters: map[string]string{"method": "authmethod"},
-	bare:    func(b *client.BindingRule) *client.BindingRule { return &client.BindingRule{AuthMethod: b.AuthMethod} },
-	edit:    editBinding, sheet: bindingSheet,
+	reset:   func(b *client.BindingRule) *client.BindingRule { return &client.BindingRule{AuthMethod: b.AuthMethod} },
+	edit:    editBinding, format: formatBinding,
 	aboutCreate: `
 Creates a binding rule, which says what those get who log in with an auth
 method. Without a selector, it applies to all of them.
@@ -129,7 +129,7 @@ func editBinding(fs *flag.FlagSet, update bool) edit[client.BindingRule] {
 	var v client.TemplateVariables
 	variableFlag(fs, "bind-vars", "=", &v)
 	return func(_ context.Context, _ *invocation, b *client.BindingRule) error {
-		setGiven(fs, map[string]*string{
+		copySetFlags(fs, map[string]*string{
 			"method": &b.AuthMethod, "description": &b.Description, "selector": &b.Selector, "bind-type": &b.BindType, "bind-name": &b.BindName,
 		})
 		b.BindType, b.BindVars = cmp.Or(b.BindType, "service"), cmp.Or(v, b.BindVars)
@@ -143,17 +143,17 @@ func editBinding(fs *flag.FlagSet, update bool) edit[client.BindingRule] {
 	}
 }
 
-func bindingSheet(b *client.BindingRule, meta bool) *sheet {
-	s := &sheet{width: 14, title: "ID"}
-	s.field("ID", b.ID)
-	s.field("AuthMethod", b.AuthMethod)
-	s.field("Description", b.Description)
-	s.field("BindType", b.BindType)
-	s.field("BindName", b.BindName)
+func formatBinding(b *client.BindingRule, meta bool) *textBlock {
+	s := &textBlock{width: 14, title: "ID"}
+	s.addField("ID", b.ID)
+	s.addField("AuthMethod", b.AuthMethod)
+	s.addField("Description", b.Description)
+	s.addField("BindType", b.BindType)
+	s.addField("BindName", b.BindName)
 	if b.BindVars.Name != "" {
-		s.field("BindVars", "name="+b.BindVars.Name)
+		s.addField("BindVars", "name="+b.BindVars.Name)
 	}
-	s.field("Selector", b.Selector)
-	s.stamp(b.Stamp, meta)
+	s.addField("Selector", b.Selector)
+	s.addStamp(b.Stamp, meta)
 	return s
 }

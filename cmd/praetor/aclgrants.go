@@ -15,14 +15,14 @@ import (
 
 // listOption collects the options that change one list of a token or a role.
 type listOption[T any] struct {
-	plain, appended []T
-	merge           bool // the plain options add, too
+	values, appended []T
+	merge            bool // the plain options add, too
 }
 
 // declare declares an option that can be given several times. With twin, it
 // also declares -append-NAME.
-func (l *listOption[T]) declare(fs *flag.FlagSet, twin bool, name, usage string, parse func(string) (T, error)) {
-	into := func(list *[]T) func(string) error {
+func (l *listOption[T]) declare(fs *flag.FlagSet, withAppend bool, name, usage string, parse func(string) (T, error)) {
+	appendTo := func(list *[]T) func(string) error {
 		return func(s string) error {
 			if s == "" {
 				return errors.New("it is empty")
@@ -32,21 +32,21 @@ func (l *listOption[T]) declare(fs *flag.FlagSet, twin bool, name, usage string,
 			return err
 		}
 	}
-	fs.Func(name, usage, into(&l.plain))
-	if twin {
-		fs.Func("append-"+name, "", into(&l.appended))
+	fs.Func(name, usage, appendTo(&l.values))
+	if withAppend {
+		fs.Func("append-"+name, "", appendTo(&l.appended))
 	}
 }
 
 // apply changes a list. Without options, it stays as it is.
 func (l *listOption[T]) apply(list *[]T, merge bool) error {
-	if l.plain != nil && l.appended != nil {
+	if l.values != nil && l.appended != nil {
 		return usageError("one option replaces a list, and its -append- twin adds to it: use one of them")
 	}
-	if l.plain != nil && !merge && !l.merge {
+	if l.values != nil && !merge && !l.merge {
 		*list = nil
 	}
-	for _, v := range slices.Concat(l.plain, l.appended) {
+	for _, v := range slices.Concat(l.values, l.appended) {
 		if !slices.ContainsFunc(*list, func(old T) bool { return reflect.DeepEqual(old, v) }) {
 			*list = append(*list, v)
 		}
@@ -55,16 +55,16 @@ func (l *listOption[T]) apply(list *[]T, merge bool) error {
 }
 
 // linkFlags declares the options that link to policies or to roles.
-func linkFlags[T any](fs *flag.FlagSet, k aclKind[T], twin bool, l *listOption[client.Link]) {
-	l.declare(fs, twin, k.word+"-id", "the `ID` of a "+k.word+", or its beginning", func(s string) (client.Link, error) { return client.Link{ID: s}, nil })
-	l.declare(fs, twin, k.word+"-name", "the `name` of a "+k.word, func(s string) (client.Link, error) { return client.Link{Name: s}, nil })
+func linkFlags[T any](fs *flag.FlagSet, k aclKind[T], withAppend bool, l *listOption[client.Link]) {
+	l.declare(fs, withAppend, k.word+"-id", "the `ID` of a "+k.word+", or its beginning", func(s string) (client.Link, error) { return client.Link{ID: s}, nil })
+	l.declare(fs, withAppend, k.word+"-name", "the `name` of a "+k.word, func(s string) (client.Link, error) { return client.Link{Name: s}, nil })
 }
 
-// completeLinks replaces the beginnings of IDs by whole ones.
-func (k aclKind[T]) completeLinks(ctx context.Context, c *invocation, links []client.Link) (err error) {
+// resolveLinks replaces the beginnings of IDs by whole ones.
+func (k aclKind[T]) resolveLinks(ctx context.Context, c *invocation, links []client.Link) (err error) {
 	for i := 0; i < len(links) && err == nil; i++ {
 		if links[i].ID != "" {
-			links[i].ID, err = k.complete(ctx, c, links[i].ID, client.QueryOptions{})
+			links[i].ID, err = k.resolveID(ctx, c, links[i].ID, client.QueryOptions{})
 		}
 	}
 	return err
@@ -79,12 +79,12 @@ type grantOptions struct {
 	variables client.TemplateVariables
 }
 
-func grantFlags(fs *flag.FlagSet, twins bool) *grantOptions {
+func grantFlags(fs *flag.FlagSet, withAppend bool) *grantOptions {
 	o := new(grantOptions)
-	linkFlags(fs, policyKind, twins, &o.policies)
-	o.services.declare(fs, twins, "service-identity", "the rights of a service: `NAME[:DC,DC]`", parseServiceIdentity)
-	o.nodes.declare(fs, twins, "node-identity", "the rights of an agent: `NODE:DC`", parseNodeIdentity)
-	o.templates.declare(fs, twins, "templated-policy", "the `name` of a template, such as builtin/dns", func(s string) (client.TemplatedPolicy, error) {
+	linkFlags(fs, policyKind, withAppend, &o.policies)
+	o.services.declare(fs, withAppend, "service-identity", "the rights of a service: `NAME[:DC,DC]`", parseServiceIdentity)
+	o.nodes.declare(fs, withAppend, "node-identity", "the rights of an agent: `NODE:DC`", parseNodeIdentity)
+	o.templates.declare(fs, withAppend, "templated-policy", "the `name` of a template, such as builtin/dns", func(s string) (client.TemplatedPolicy, error) {
 		return client.TemplatedPolicy{TemplateName: s}, nil
 	})
 	variableFlag(fs, "var", ":", &o.variables)
@@ -94,10 +94,10 @@ func grantFlags(fs *flag.FlagSet, twins bool) *grantOptions {
 func (o *grantOptions) apply(ctx context.Context, c *invocation, g *client.Grants, merge bool) error {
 	if t := &o.templates; o.variables.Name != "" {
 		switch {
-		case len(t.plain)+len(t.appended) != 1:
+		case len(t.values)+len(t.appended) != 1:
 			return usageError("-var needs exactly one -templated-policy")
-		case t.plain != nil:
-			t.plain[0].TemplateVariables = o.variables
+		case t.values != nil:
+			t.values[0].TemplateVariables = o.variables
 		default:
 			t.appended[0].TemplateVariables = o.variables
 		}
@@ -109,13 +109,13 @@ func (o *grantOptions) apply(ctx context.Context, c *invocation, g *client.Grant
 	if err != nil {
 		return err
 	}
-	return policyKind.completeLinks(ctx, c, g.Policies)
+	return policyKind.resolveLinks(ctx, c, g.Policies)
 }
 
 func parseServiceIdentity(s string) (client.ServiceIdentity, error) {
-	name, list, limited := strings.Cut(s, ":")
+	name, list, hasDatacenters := strings.Cut(s, ":")
 	i := client.ServiceIdentity{ServiceName: name}
-	if limited {
+	if hasDatacenters {
 		i.Datacenters = strings.Split(list, ",")
 	}
 	if strings.Contains(list, ":") || slices.Contains(i.Datacenters, "") {
@@ -144,24 +144,24 @@ func variableFlag(fs *flag.FlagSet, option, separator string, v *client.Template
 	})
 }
 
-// grants adds what a token or a role is given.
-func (s *sheet) grants(g client.Grants, roles []client.Link) {
+// addGrants adds what a token or a role is given.
+func (s *textBlock) addGrants(g client.Grants, roles []client.Link) {
 	link := func(l client.Link) string { return l.ID + " - " + l.Name }
-	where := func(datacenters []string) string {
+	scope := func(datacenters []string) string {
 		return " (Datacenters: " + cmp.Or(strings.Join(datacenters, ", "), "all") + ")"
 	}
-	s.list("Policies", textsOf(g.Policies, link))
-	s.list("Roles", textsOf(roles, link))
-	s.list("Service Identities", textsOf(g.ServiceIdentities, func(i client.ServiceIdentity) string { return i.ServiceName + where(i.Datacenters) }))
-	s.list("Node Identities", textsOf(g.NodeIdentities, func(i client.NodeIdentity) string { return i.NodeName + " (Datacenter: " + i.Datacenter + ")" }))
-	s.list("Templated Policies", textsOf(g.TemplatedPolicies, func(t client.TemplatedPolicy) string {
-		return strings.TrimSpace(t.TemplateName+" "+t.TemplateVariables.Name) + where(t.Datacenters)
+	s.addList("Policies", mapToStrings(g.Policies, link))
+	s.addList("Roles", mapToStrings(roles, link))
+	s.addList("Service Identities", mapToStrings(g.ServiceIdentities, func(i client.ServiceIdentity) string { return i.ServiceName + scope(i.Datacenters) }))
+	s.addList("Node Identities", mapToStrings(g.NodeIdentities, func(i client.NodeIdentity) string { return i.NodeName + " (Datacenter: " + i.Datacenter + ")" }))
+	s.addList("Templated Policies", mapToStrings(g.TemplatedPolicies, func(t client.TemplatedPolicy) string {
+		return strings.TrimSpace(t.TemplateName+" "+t.TemplateVariables.Name) + scope(t.Datacenters)
 	}))
 }
 
-func textsOf[T any](list []T, text func(T) string) (texts []string) {
+func mapToStrings[T any](list []T, format func(T) string) (out []string) {
 	for _, v := range list {
-		texts = append(texts, text(v))
+		out = append(out, format(v))
 	}
-	return texts
+	return out
 }

@@ -18,16 +18,16 @@ type aclKind[T any] struct {
 	table   func(client.ACL) client.ACLTable[T]
 	id      func(*T) string
 	idFlag  string            // the option for that ID
-	named   bool              // -name finds one, too
+	hasName bool              // -name finds one, too
 	aliases map[string]string // words that stand for IDs
 	filters map[string]string // options of list, with their parameters
 
 	// edit declares the options that set fields.
 	edit func(fs *flag.FlagSet, update bool) edit[T]
-	// bare returns what is left of an object with -no-merge. If it is nil, there
+	// reset returns what is left of an object with -no-merge. If it is nil, there
 	// is no such option.
-	bare  func(*T) *T
-	sheet func(v *T, meta bool) *sheet
+	reset  func(*T) *T
+	format func(v *T, meta bool) *textBlock
 
 	aboutCreate, aboutUpdate string
 	example                  string // options that name one
@@ -73,7 +73,7 @@ func (k aclKind[T]) create() command {
 				return err
 			}
 			v, warnings, err := k.table(c.client.ACL).Create(ctx, v)
-			return out.result(c, v, warnings, err)
+			return out.printResult(c, v, warnings, err)
 		}
 	})
 }
@@ -84,7 +84,7 @@ func (k aclKind[T]) read() command {
 		find, out := k.finder(fs), k.printer(fs)
 		return func(ctx context.Context, c *invocation) error {
 			v, err := find(ctx, c, staleOption(fs))
-			return out.result(c, v, nil, err)
+			return out.printResult(c, v, nil, err)
 		}
 	})
 }
@@ -92,7 +92,7 @@ func (k aclKind[T]) read() command {
 func (k aclKind[T]) update() command {
 	return k.command("update", k.aboutUpdate, func(fs *flag.FlagSet) action {
 		find, change, out, replace := k.finder(fs), k.edit(fs, true), k.printer(fs), false
-		if k.bare != nil {
+		if k.reset != nil {
 			fs.BoolVar(&replace, "no-merge", false, "clear what the options do not give")
 		}
 		return func(ctx context.Context, c *invocation) error {
@@ -102,13 +102,13 @@ func (k aclKind[T]) update() command {
 			}
 			id := k.id(v)
 			if replace {
-				v = k.bare(v)
+				v = k.reset(v)
 			}
 			if err := change(ctx, c, v); err != nil {
 				return err
 			}
 			v, warnings, err := k.table(c.client.ACL).Update(ctx, id, v)
-			return out.result(c, v, warnings, err)
+			return out.printResult(c, v, warnings, err)
 		}
 	})
 }
@@ -134,16 +134,16 @@ func (k aclKind[T]) delete() command {
 func (k aclKind[T]) list() command {
 	about := fmt.Sprintf("Prints every %s.\n\n    $ praetor acl %s list", k.noun(), k.word)
 	return k.command("list", about, func(fs *flag.FlagSet) action {
-		out, only := k.printer(fs), url.Values{}
+		out, filters := k.printer(fs), url.Values{}
 		for option, parameter := range k.filters {
-			fs.Func(option, "only those of this `"+option+"`", func(s string) error { only.Set(parameter, s); return nil })
+			fs.Func(option, "only those of this `"+option+"`", func(s string) error { filters.Set(parameter, s); return nil })
 		}
 		return func(ctx context.Context, c *invocation) error {
-			all, _, err := k.table(c.client.ACL).List(ctx, only, staleOption(fs))
+			all, _, err := k.table(c.client.ACL).List(ctx, filters, staleOption(fs))
 			if err != nil {
 				return err
 			}
-			return out.all(c, all)
+			return out.printList(c, all)
 		}
 	})
 }
@@ -152,7 +152,7 @@ func (k aclKind[T]) list() command {
 // that reads it.
 func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, client.QueryOptions) (*T, error) {
 	var id, name string
-	needed, usage := "-"+k.idFlag, "its `ID`, or a beginning that no other has"
+	required, usage := "-"+k.idFlag, "its `ID`, or a beginning that no other has"
 	if k.idFlag == "name" {
 		usage = "its `name`"
 	}
@@ -160,33 +160,33 @@ func (k aclKind[T]) finder(fs *flag.FlagSet) func(context.Context, *invocation, 
 	if k.idFlag == "accessor-id" {
 		fs.StringVar(&id, "id", "", "") // the older spelling
 	}
-	if k.named {
+	if k.hasName {
 		fs.StringVar(&name, "name", "", "its `name`")
-		needed += " or -name"
+		required += " or -name"
 	}
 	return func(ctx context.Context, c *invocation, o client.QueryOptions) (v *T, err error) {
 		switch {
 		case id != "":
-			if id, err = k.complete(ctx, c, id, o); err == nil {
+			if id, err = k.resolveID(ctx, c, id, o); err == nil {
 				v, _, err = k.table(c.client.ACL).Get(ctx, id, o)
 			}
 		case name != "":
 			v, _, err = k.table(c.client.ACL).Named(ctx, name, o)
 		default:
-			err = usageError(needed + " is needed")
+			err = usageError(required + " is needed")
 		}
 		return v, err
 	}
 }
 
-var wholeID = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+var uuidPattern = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
-// complete returns the only ID that begins with prefix.
-func (k aclKind[T]) complete(ctx context.Context, c *invocation, prefix string, o client.QueryOptions) (string, error) {
+// resolveID returns the only ID that begins with prefix.
+func (k aclKind[T]) resolveID(ctx context.Context, c *invocation, prefix string, o client.QueryOptions) (string, error) {
 	switch {
 	case k.aliases[prefix] != "":
 		return k.aliases[prefix], nil
-	case k.idFlag == "name" || wholeID.MatchString(prefix):
+	case k.idFlag == "name" || uuidPattern.MatchString(prefix):
 		return prefix, nil
 	}
 	all, _, err := k.table(c.client.ACL).List(ctx, nil, o)
@@ -212,8 +212,8 @@ func staleOption(fs *flag.FlagSet) client.QueryOptions {
 	return readOptions(fs.Lookup("stale").Value.String() == "true")
 }
 
-// setGiven copies the value of each option that is given into its field.
-func setGiven(fs *flag.FlagSet, fields map[string]*string) {
+// copySetFlags copies the value of each option that is given into its field.
+func copySetFlags(fs *flag.FlagSet, fields map[string]*string) {
 	fs.Visit(func(f *flag.Flag) {
 		if field := fields[f.Name]; field != nil {
 			*field = f.Value.String()

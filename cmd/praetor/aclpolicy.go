@@ -13,12 +13,12 @@ import (
 )
 
 var policyKind = aclKind[client.Policy]{
-	word: "policy", idFlag: "id", named: true, example: "-name=app",
+	word: "policy", idFlag: "id", hasName: true, example: "-name=app",
 	table:   func(a client.ACL) client.ACLTable[client.Policy] { return a.Policies },
 	id:      func(p *client.Policy) string { return p.ID },
 	aliases: map[string]string{"global-management": acl.ManagementID},
-	bare:    func(p *client.Policy) *client.Policy { return &client.Policy{Name: p.Name} },
-	edit:    editPolicy, sheet: policySheet,
+	reset:   func(p *client.Policy) *client.Policy { return &client.Policy{Name: p.Name} },
+	edit:    editPolicy, format: formatPolicy,
 	aboutCreate: `
 Creates a policy: rules with a name, which tokens and roles can be given.
 
@@ -37,12 +37,12 @@ func editPolicy(fs *flag.FlagSet, _ bool) edit[client.Policy] {
 	var datacenters listOption[string]
 	datacenters.declare(fs, false, "valid-datacenter", "it counts only in this `datacenter`. Can be given several times", func(s string) (string, error) { return s, nil })
 	return func(_ context.Context, c *invocation, p *client.Policy) (err error) {
-		setGiven(fs, map[string]*string{"name": &p.Name, "description": &p.Description})
+		copySetFlags(fs, map[string]*string{"name": &p.Name, "description": &p.Description})
 		if p.Name == "" {
 			return usageError("-name is needed")
 		}
-		if isGiven(fs, "rules") {
-			if p.Rules, err = optionText(c, "rules", *rules); err != nil {
+		if isFlagSet(fs, "rules") {
+			if p.Rules, err = readTextFlag(c, "rules", *rules); err != nil {
 				return err
 			}
 		}
@@ -50,9 +50,9 @@ func editPolicy(fs *flag.FlagSet, _ bool) edit[client.Policy] {
 	}
 }
 
-// optionText is readData for an option whose value is a text. It returns the
+// readTextFlag is readData for an option whose value is a text. It returns the
 // whole text or an error: rules that are cut short may allow more.
-func optionText(c *invocation, option, value string) (string, error) {
+func readTextFlag(c *invocation, option, value string) (string, error) {
 	b, err := readData(value, c.stdin)
 	if len(b) > kv.MaxValue {
 		err = fmt.Errorf("it has more than %d bytes", kv.MaxValue)
@@ -66,23 +66,23 @@ func optionText(c *invocation, option, value string) (string, error) {
 	return string(b), nil
 }
 
-func policySheet(p *client.Policy, meta bool) *sheet {
-	s := &sheet{width: 14, title: "Name"}
-	s.field("ID", p.ID)
-	s.field("Name", p.Name)
-	s.field("Description", p.Description)
-	s.field("Datacenters", strings.Join(p.Datacenters, ", "))
-	s.stamp(p.Stamp, meta)
+func formatPolicy(p *client.Policy, meta bool) *textBlock {
+	s := &textBlock{width: 14, title: "Name"}
+	s.addField("ID", p.ID)
+	s.addField("Name", p.Name)
+	s.addField("Description", p.Description)
+	s.addField("Datacenters", strings.Join(p.Datacenters, ", "))
+	s.addStamp(p.Stamp, meta)
 	s.text("Rules", p.Rules)
 	return s
 }
 
 var roleKind = aclKind[client.Role]{
-	word: "role", idFlag: "id", named: true, example: "-name=team",
+	word: "role", idFlag: "id", hasName: true, example: "-name=team",
 	table: func(a client.ACL) client.ACLTable[client.Role] { return a.Roles },
 	id:    func(r *client.Role) string { return r.ID },
-	bare:  func(r *client.Role) *client.Role { return &client.Role{Name: r.Name} },
-	edit:  editRole, sheet: roleSheet,
+	reset: func(r *client.Role) *client.Role { return &client.Role{Name: r.Name} },
+	edit:  editRole, format: formatRole,
 	aboutCreate: `
 Creates a role: policies, identities and templates under one name, which
 tokens can be given. These options can be given several times.
@@ -98,7 +98,7 @@ func editRole(fs *flag.FlagSet, update bool) edit[client.Role] {
 	nameFlags(fs)
 	grants := grantFlags(fs, update)
 	return func(ctx context.Context, c *invocation, r *client.Role) error {
-		setGiven(fs, map[string]*string{"name": &r.Name, "description": &r.Description})
+		copySetFlags(fs, map[string]*string{"name": &r.Name, "description": &r.Description})
 		if r.Name == "" {
 			return usageError("-name is needed")
 		}
@@ -106,12 +106,12 @@ func editRole(fs *flag.FlagSet, update bool) edit[client.Role] {
 	}
 }
 
-func roleSheet(r *client.Role, meta bool) *sheet {
-	s := &sheet{width: 14, title: "Name"}
-	s.field("ID", r.ID)
-	s.field("Name", r.Name)
-	s.field("Description", r.Description)
-	s.stamp(r.Stamp, meta)
-	s.grants(r.Grants, nil)
+func formatRole(r *client.Role, meta bool) *textBlock {
+	s := &textBlock{width: 14, title: "Name"}
+	s.addField("ID", r.ID)
+	s.addField("Name", r.Name)
+	s.addField("Description", r.Description)
+	s.addStamp(r.Stamp, meta)
+	s.addGrants(r.Grants, nil)
 	return s
 }

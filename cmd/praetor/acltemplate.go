@@ -45,24 +45,24 @@ Prints what a template is for, and its rules.
     $ praetor acl templated-policy read -name=builtin/dns`,
 	options: onlyOptions(func(fs *flag.FlagSet) action {
 		name := fs.String("name", "", "its `name`")
-		out := aclPrinter[client.PolicyTemplate]{templateSheet, formatFlag(fs), fs.Bool("meta", false, "print the schema of its variables too")}
+		out := aclPrinter[client.PolicyTemplate]{formatTemplate, formatFlag(fs), fs.Bool("meta", false, "print the schema of its variables too")}
 		return func(ctx context.Context, c *invocation) error {
 			all, err := c.client.ACL.Templates(ctx)
 			t, ok := all[*name]
 			if err == nil && !ok {
 				err = usageError("-name must be one of " + strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 			}
-			return out.result(c, &t, nil, err)
+			return out.printResult(c, &t, nil, err)
 		}
 	}),
 }
 
-func templateSheet(t *client.PolicyTemplate, meta bool) *sheet {
-	s := &sheet{width: 17}
-	s.field("Name", t.TemplateName)
-	s.field("Description", t.Description)
+func formatTemplate(t *client.PolicyTemplate, meta bool) *textBlock {
+	s := &textBlock{width: 17}
+	s.addField("Name", t.TemplateName)
+	s.addField("Description", t.Description)
 	if t.Schema != "" {
-		s.field("Input variables", "-var=name:VALUE")
+		s.addField("Input variables", "-var=name:VALUE")
 	}
 	if meta {
 		s.text("Schema", t.Schema)
@@ -88,7 +88,7 @@ Prints the rules that a template gives. It changes nothing.
 				return usageError("-name is needed")
 			}
 			p, err := c.client.ACL.Preview(ctx, *name, v)
-			return out.result(c, p, nil, err)
+			return out.printResult(c, p, nil, err)
 		}
 	}),
 }

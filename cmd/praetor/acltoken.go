@@ -15,7 +15,7 @@ var tokenKind = aclKind[client.Token]{
 	id:      func(t *client.Token) string { return t.AccessorID },
 	aliases: map[string]string{"anonymous": acl.AnonymousID},
 	filters: map[string]string{"method": "authmethod", "service": "servicename"},
-	edit:    editToken, sheet: tokenSheet,
+	edit:    editToken, format: formatToken,
 	aboutCreate: `
 Creates a token. It needs at least one policy, role, identity or template;
 these options can be given several times. Programs send the SecretID. The
@@ -52,11 +52,11 @@ func editToken(fs *flag.FlagSet, update bool) edit[client.Token] {
 		fs.BoolVar(&roles.merge, "merge-roles", false, "")
 	}
 	return func(ctx context.Context, c *invocation, t *client.Token) error {
-		setGiven(fs, map[string]*string{"description": &t.Description})
+		copySetFlags(fs, map[string]*string{"description": &t.Description})
 		if err := cmp.Or(roles.apply(&t.Roles, false), grants.apply(ctx, c, &t.Grants, false)); err != nil {
 			return err
 		}
-		return roleKind.completeLinks(ctx, c, t.Roles)
+		return roleKind.resolveLinks(ctx, c, t.Roles)
 	}
 }
 
@@ -74,7 +74,7 @@ func createToken(fs *flag.FlagSet) action {
 			return usageError("a token needs a policy, a role, an identity or a template")
 		}
 		stored, warnings, err := c.client.ACL.CreateToken(ctx, t, *ttl)
-		return out.result(c, stored, warnings, err)
+		return out.printResult(c, stored, warnings, err)
 	}
 }
 
@@ -87,7 +87,7 @@ func cloneToken(fs *flag.FlagSet) action {
 			return err
 		}
 		t, warnings, err := c.client.ACL.CloneToken(ctx, t.AccessorID, *description)
-		return out.result(c, t, warnings, err)
+		return out.printResult(c, t, warnings, err)
 	}
 }
 
@@ -101,46 +101,46 @@ func readToken(fs *flag.FlagSet) action {
 		case !*self:
 			t, err := find(ctx, c, o)
 			if err != nil || !*expand {
-				return out.result(c, t, nil, err)
+				return out.printResult(c, t, nil, err)
 			}
 			accessor = t.AccessorID
-		case isGiven(fs, "accessor-id") || isGiven(fs, "id"):
+		case isFlagSet(fs, "accessor-id") || isFlagSet(fs, "id"):
 			return usageError("-self and -accessor-id exclude each other")
 		case !*expand:
 			t, _, err := c.client.ACL.Tokens.Get(ctx, accessor, o)
-			return out.result(c, t, nil, err)
+			return out.printResult(c, t, nil, err)
 		}
 		t, _, err := c.client.ACL.ExpandToken(ctx, accessor, o)
-		return aclPrinter[client.ExpandedToken]{expandedSheet, out.asJSON, out.meta}.result(c, &t, nil, err)
+		return aclPrinter[client.ExpandedToken]{formatExpandedToken, out.asJSON, out.meta}.printResult(c, &t, nil, err)
 	}
 }
 
-func tokenSheet(t *client.Token, meta bool) *sheet {
-	s := &sheet{width: 18}
-	s.field("AccessorID", t.AccessorID)
-	s.field("SecretID", t.SecretID)
-	s.field("Description", t.Description)
-	s.field("Local", t.Local)
-	s.optional("Auth Method", t.AuthMethod)
-	s.field("Create Time", t.CreateTime)
+func formatToken(t *client.Token, meta bool) *textBlock {
+	s := &textBlock{width: 18}
+	s.addField("AccessorID", t.AccessorID)
+	s.addField("SecretID", t.SecretID)
+	s.addField("Description", t.Description)
+	s.addField("Local", t.Local)
+	s.addOptional("Auth Method", t.AuthMethod)
+	s.addField("Create Time", t.CreateTime)
 	if !t.ExpirationTime.IsZero() {
-		s.field("Expiration Time", t.ExpirationTime)
+		s.addField("Expiration Time", t.ExpirationTime)
 	}
-	s.stamp(t.Stamp, meta)
-	s.grants(t.Grants, t.Roles)
+	s.addStamp(t.Stamp, meta)
+	s.addGrants(t.Grants, t.Roles)
 	return s
 }
 
-func expandedSheet(t *client.ExpandedToken, meta bool) *sheet {
-	s := tokenSheet(&t.Token, meta)
+func formatExpandedToken(t *client.ExpandedToken, meta bool) *textBlock {
+	s := formatToken(&t.Token, meta)
 	for _, r := range t.ExpandedRoles {
-		s.list("Role "+r.Name, roleSheet(&r, meta).lines)
+		s.addList("Role "+r.Name, formatRole(&r, meta).lines)
 	}
 	for _, p := range t.ExpandedPolicies {
-		s.list("Policy "+p.Name, policySheet(&p, meta).lines)
+		s.addList("Policy "+p.Name, formatPolicy(&p, meta).lines)
 	}
-	s.field("Default Policy", t.AgentACLDefaultPolicy)
-	s.field("Down Policy", t.AgentACLDownPolicy)
-	s.field("Resolved By", t.ResolvedByAgent)
+	s.addField("Default Policy", t.AgentACLDefaultPolicy)
+	s.addField("Down Policy", t.AgentACLDownPolicy)
+	s.addField("Resolved By", t.ResolvedByAgent)
 	return s
 }

@@ -28,7 +28,7 @@ var agentCommand = command{
 	name:     "agent",
 	usage:    "[options]",
 	synopsis: "run an agent",
-	whole: func(ctx context.Context, args []string, s streams) int {
+	runRaw: func(ctx context.Context, args []string, s streams) int {
 		return runAgent(ctx, args, s.stdout, s.stderr)
 	},
 }
@@ -65,13 +65,13 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	// signal.Ignore would not do, because script checks would inherit it.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	adoptsOrphans = false // a watch must not wait for the children of a check
-	own := newPipe()
-	watches := &watches{log: log, agent: own.client()}
-	defer watches.run(nil)
-	var first sync.Once
-	files.inForce(cfg.TLS)
+	apiPipe := newPipe()
+	watches := &watches{log: log, agent: apiPipe.clientConfig()}
+	defer watches.update(nil)
+	var initialWatches sync.Once
+	files.setActiveTLS(cfg.TLS)
 	a, err := agent.Start(agent.Options{
-		Config: cfg, Version: build, Log: log, Listener: own,
+		Config: cfg, Version: build, Log: log, Listener: apiPipe,
 		Reload: func() (*config.Config, []string, error) {
 			if err := reopen(); err != nil {
 				log.Warn("agent: the log goes on in the old file", "error", err)
@@ -79,10 +79,10 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 			return files.load()
 		},
 		Reloaded: func(next *config.Config) {
-			first.Do(func() {}) // the watches of the start must not replace these
+			initialWatches.Do(func() {}) // the watches of the start must not replace these
 			level.Set(next.Log.Level)
-			files.inForce(next.TLS)
-			watches.run(next.Watches)
+			files.setActiveTLS(next.TLS)
+			watches.update(next.Watches)
 		},
 	})
 	if err != nil {
@@ -90,20 +90,20 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		return exitFailed
 	}
 	defer writePID(cfg.Storage.PIDFile, log)()
-	banner(stdout, cfg, a)
+	printBanner(stdout, cfg, a)
 	// The agent answers requests now. Do not wait until it has joined: when a
 	// whole cluster starts, each server would wait for the others until systemd
 	// ends it.
-	manager.tell(log, isReady)
-	first.Do(func() { watches.run(cfg.Watches) })
+	manager.notify(log, systemdReady)
+	initialWatches.Do(func() { watches.update(cfg.Watches) })
 	if cfg.Statsd.Address != "" {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		ticker := time.NewTicker(statsdInterval)
 		defer ticker.Stop()
-		self := own.client()
-		self.Token = a.OwnToken()
-		go reportToStatsd(ctx, cfg.Statsd, cfg.Node.Name, self, ticker.C, log)
+		clientConfig := apiPipe.clientConfig()
+		clientConfig.Token = a.InternalToken()
+		go reportToStatsd(ctx, cfg.Statsd, cfg.Node.Name, clientConfig, ticker.C, log)
 	}
 	return supervise(ctx, cfg, files, a, manager, log, signals, stderr)
 }
@@ -113,39 +113,39 @@ func runAgent(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *agent.Agent, manager systemd, log *slog.Logger, signals <-chan os.Signal, stderr io.Writer) int {
 	var poll <-chan time.Time
 	if cfg.AutoReload {
-		poll = time.Tick(pollFilesEvery)
+		poll = time.Tick(filePollInterval)
 	}
 	for {
 		select {
 		case <-poll:
-			if files.settledChange() {
+			if files.hasStableChange() {
 				log.Info("agent: reloading, because configuration or TLS files have changed")
 				a.AutoReload(ctx) // reports its own failure
 			}
 		case s := <-signals:
 			if s == syscall.SIGHUP {
-				manager.tell(log, reloads, reloadTime())
+				manager.notify(log, systemdReloading, reloadTime())
 				a.Reload(ctx) // reports its own failure
-				manager.tell(log, isReady)
+				manager.notify(log, systemdReady)
 				continue
 			}
-			manager.tell(log, stops)
+			manager.notify(log, systemdStopping)
 			leave := cfg.Leave.OnInterrupt
 			if s == syscall.SIGTERM {
 				leave = cfg.Leave.OnTerminate
 			}
 			log.Info("agent: signal received", "signal", s.String(), "leaves", leave)
-			return end(a, leave, log, signals)
+			return stopAgent(a, leave, log, signals)
 		case <-ctx.Done():
-			manager.tell(log, stops)
-			return end(a, false, log, signals)
+			manager.notify(log, systemdStopping)
+			return stopAgent(a, false, log, signals)
 		case <-a.Leaving():
-			manager.tell(log, stops)
+			manager.notify(log, systemdStopping)
 			log.Info("agent: has left, as it was asked to, and stops")
 			a.Stop()
 			return exitOK
 		case err := <-a.Failed():
-			manager.tell(log, stops)
+			manager.notify(log, systemdStopping)
 			log.Error("agent: cannot go on", "error", err)
 			fmt.Fprintf(stderr, "praetor agent: %v\n", err)
 			a.Stop()
@@ -154,11 +154,11 @@ func supervise(ctx context.Context, cfg *config.Config, files *configFiles, a *a
 	}
 }
 
-// end stops the agent. If leave is true, the agent first leaves the cluster;
+// stopAgent stops the agent. If leave is true, the agent first leaves the cluster;
 // another signal interrupts that. It stops in any case. A server that the
 // others need does not leave: it stays a member, like a failed one, and can
 // come back.
-func end(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.Signal) int {
+func stopAgent(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.Signal) int {
 	if leave {
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 		go func() {
@@ -168,7 +168,7 @@ func end(a *agent.Agent, leave bool, log *slog.Logger, signals <-chan os.Signal)
 			case <-ctx.Done():
 			}
 		}()
-		if err := a.Withdraw(ctx, server.StopPatience); err != nil {
+		if err := a.LeaveRaft(ctx, server.SignalLeaveTimeout); err != nil {
 			log.Warn("agent: stops without leaving, and is still a member of the cluster: start it again, or take it out with 'praetor operator raft remove-peer'", "reason", err)
 		} else if err := a.Leave(ctx); err != nil {
 			log.Warn("agent: stops without having left", "error", err)
@@ -199,12 +199,12 @@ func newLog(c config.Log, stderr io.Writer) (log *slog.Logger, level *slog.Level
 	if c.Syslog == "" {
 		return slog.New(h), level, reopen, nil
 	}
-	system, err := newSyslog("", "", c.Syslog, c.JSON, level)
+	syslogOutput, err := newSyslog("", "", c.Syslog, c.JSON, level)
 	if err != nil { // the agent is worth more than this copy of its log
 		slog.New(h).Warn("agent: nothing goes to syslog", "error", err)
 		return slog.New(h), level, reopen, nil
 	}
-	return slog.New(slog.NewMultiHandler(h, system)), level, reopen, nil
+	return slog.New(slog.NewMultiHandler(h, syslogOutput)), level, reopen, nil
 }
 
 // logHandler writes the lines of the log, one with each call of w.Write.
@@ -228,9 +228,9 @@ func writePID(path string, log *slog.Logger) (remove func()) {
 	return func() { os.Remove(path) }
 }
 
-// banner prints the most important settings. It uses a single write, so that no
+// printBanner prints the most important settings. It uses a single write, so that no
 // log line comes between.
-func banner(out io.Writer, cfg *config.Config, a *agent.Agent) {
+func printBanner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 	w := new(bytes.Buffer)
 	defer func() { out.Write(w.Bytes()) }()
 	mode := "client"
@@ -247,7 +247,7 @@ func banner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 	row("Node ID", a.ID())
 	row("Datacenter", cfg.Node.Datacenter)
 	row("Mode", mode)
-	row("HTTP", httpListen(cfg))
+	row("HTTP", httpAddresses(cfg))
 	row("DNS", cfg.DNSListen())
 	row("Gossip", fmt.Sprintf("%v:%d", cfg.Addresses.Advertise, cfg.Ports.SerfLAN))
 	row("Encrypted", a.Encrypted())
@@ -257,17 +257,17 @@ func banner(out io.Writer, cfg *config.Config, a *agent.Agent) {
 	fmt.Fprintln(w)
 }
 
-// httpListen returns the addresses and unix sockets of the HTTP API.
-func httpListen(cfg *config.Config) []string {
-	var at []string
+// httpAddresses returns the addresses and unix sockets of the HTTP API.
+func httpAddresses(cfg *config.Config) []string {
+	var addrs []string
 	for _, a := range cfg.HTTPListen() {
-		at = append(at, a.String())
+		addrs = append(addrs, a.String())
 	}
 	for _, a := range cfg.HTTPSListen() {
-		at = append(at, "https://"+a.String())
+		addrs = append(addrs, "https://"+a.String())
 	}
 	for _, path := range cfg.Sockets.HTTP {
-		at = append(at, "unix://"+path)
+		addrs = append(addrs, "unix://"+path)
 	}
-	return at
+	return addrs
 }

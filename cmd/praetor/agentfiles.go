@@ -14,9 +14,9 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// pollFilesEvery is the polling interval of auto_reload_config. A change must also be
+// filePollInterval is the polling interval of auto_reload_config. A change must also be
 // this old, so that a certificate and its key are read together.
-const pollFilesEvery = time.Second
+const filePollInterval = time.Second
 
 // configFiles loads an agent's configuration, and detects when a load would read
 // something else than the last one did. It compares contents, because a swapped
@@ -93,24 +93,24 @@ func (f *configFiles) load() (*config.Config, []string, error) {
 	return cfg, warnings, err
 }
 
-// inForce records the TLS settings that the agent uses.
-func (f *configFiles) inForce(t config.TLS) {
+// setActiveTLS records the TLS settings that the agent uses.
+func (f *configFiles) setActiveTLS(t config.TLS) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.tls = t
 }
 
-// settledChange polls the files. It reports whether they differ from the last load and
+// hasStableChange polls the files. It reports whether they differ from the last load and
 // are the same as at the previous poll. A failed load is therefore repeated only after
 // another change.
-func (f *configFiles) settledChange() bool {
+func (f *configFiles) hasStableChange() bool {
 	f.mu.Lock()
 	loaded := f.loaded
 	f.mu.Unlock()
-	now, changed := fileDigests{}, false
-	for in, was := range loaded {
-		now[in] = in.digest()
-		if now[in] == was {
+	current, changed := fileDigests{}, false
+	for in, previous := range loaded {
+		current[in] = in.digest()
+		if current[in] == previous {
 			continue
 		}
 		changed = true
@@ -118,15 +118,15 @@ func (f *configFiles) settledChange() bool {
 			names, _ := config.OS().ReadDir(in.path)
 			for _, name := range configNames(names) {
 				added := fileInput{filepath.Join(in.path, name), fileContent}
-				now[added] = added.digest()
+				current[added] = added.digest()
 			}
 		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	settled := maps.Equal(now, f.polled)
-	f.polled = now
-	return changed && settled
+	stable := maps.Equal(current, f.polled)
+	f.polled = current
+	return changed && stable
 }
 
 // digest reads the input.

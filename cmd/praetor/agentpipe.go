@@ -41,10 +41,10 @@ func (p *pipe) Close() error {
 func (p *pipe) Addr() net.Addr { return &net.UnixAddr{Net: "pipe", Name: "pipe"} }
 
 func (p *pipe) dial(ctx context.Context, _, _ string) (net.Conn, error) {
-	near, far := net.Pipe()
+	clientConn, serverConn := net.Pipe()
 	select {
-	case p.conns <- far:
-		return near, nil
+	case p.conns <- serverConn:
+		return clientConn, nil
 	case <-p.open.Done():
 		return nil, net.ErrClosed
 	case <-ctx.Done():
@@ -52,8 +52,8 @@ func (p *pipe) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	}
 }
 
-// client returns the settings of a client that asks through the pipe.
-func (p *pipe) client() client.Config {
+// clientConfig returns the settings of a client that asks through the pipe.
+func (p *pipe) clientConfig() client.Config {
 	return client.Config{
 		Address:    "unix://pipe",
 		HTTPClient: &http.Client{Transport: &http.Transport{DialContext: p.dial, DisableCompression: true}},

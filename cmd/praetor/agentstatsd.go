@@ -19,20 +19,20 @@ const maxDatagram = 1400
 
 // reportToStatsd sends the agent's metrics to statsd at each tick, until ctx
 // ends. It reads them from the agent's own API.
-func reportToStatsd(ctx context.Context, to config.Statsd, node string, agent client.Config, ticks <-chan time.Time, log *slog.Logger) {
+func reportToStatsd(ctx context.Context, cfg config.Statsd, node string, agent client.Config, ticks <-chan time.Time, log *slog.Logger) {
 	c, err := client.New(agent)
 	if err != nil {
 		log.Error("agent: nothing goes to statsd", "error", err)
 		return
 	}
-	conn, err := net.Dial("udp", to.Address)
+	conn, err := net.Dial("udp", cfg.Address)
 	if err != nil {
-		log.Error("agent: nothing goes to statsd", "address", to.Address, "error", err)
+		log.Error("agent: nothing goes to statsd", "address", cfg.Address, "error", err)
 		return
 	}
 	defer conn.Close()
-	s := telemetry.Statsd{Prefix: to.Prefix, Host: node, Tags: to.Tags}
-	if to.NoHost {
+	s := telemetry.Statsd{Prefix: cfg.Prefix, Host: node, Tags: cfg.Tags}
+	if cfg.NoHost {
 		s.Host = ""
 	}
 	for {

@@ -14,7 +14,7 @@ import (
 	"praetor/internal/agent/config"
 )
 
-func TestStatsdGetsTheMetrics(t *testing.T) {
+func TestReportToStatsd(t *testing.T) {
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `{"Gauges": [{"Name": "consul.members", "Value": 3}]}`)
 	}))
@@ -28,10 +28,10 @@ func TestStatsdGetsTheMetrics(t *testing.T) {
 	defer cancel()
 	ticks := make(chan time.Time, 1)
 	ticks <- time.Time{}
-	to := config.Statsd{Address: statsd.LocalAddr().String(), Prefix: "consul"}
-	go reportToStatsd(ctx, to, "web1", client.Config{Address: agent.URL}, ticks, slog.New(slog.DiscardHandler))
+	cfg := config.Statsd{Address: statsd.LocalAddr().String(), Prefix: "consul"}
+	go reportToStatsd(ctx, cfg, "web1", client.Config{Address: agent.URL}, ticks, slog.New(slog.DiscardHandler))
 	b := make([]byte, maxDatagram)
-	if err := statsd.SetReadDeadline(time.Now().Add(hang)); err != nil {
+	if err := statsd.SetReadDeadline(time.Now().Add(hangTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	n, _, err := statsd.ReadFrom(b)

@@ -35,9 +35,9 @@ type runningWatch struct {
 	done   chan struct{} // closed when the watch and its handler have ended
 }
 
-// run makes list the set of running watches. A watch that is unchanged keeps
+// update makes list the set of running watches. A watch that is unchanged keeps
 // running, because a new one would call its handler again and replay old events.
-func (w *watches) run(list []config.Watch) {
+func (w *watches) update(list []config.Watch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	obsolete := w.running
@@ -91,7 +91,7 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 	}
 	denied := "" // the last rejection that was logged
 	for s, err := range o.states(ctx, read) {
-		var output beginning
+		var output prefixBuffer
 		if err == nil && denied != "" {
 			denied = ""
 			log.Info("agent: a watch that was denied can read again")
@@ -105,17 +105,17 @@ func (w *watches) watch(ctx context.Context, def config.Watch) {
 			log.Debug("agent: a watch cannot read, and tries again", "error", err)
 			continue
 		case def.HTTP.URL != "":
-			err = withHostOnly(def.HTTP.URL, send(ctx, def.HTTP, s))
+			err = withHostOnly(def.HTTP.URL, sendWebhook(ctx, def.HTTP, s))
 		case def.Shell != "":
 			err = o.handle(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: []string{def.Shell}}, s)
 		default:
 			err = o.handle(ctx, &invocation{streams: streams{stdout: &output, stderr: &output}, args: def.Args}, s)
 		}
-		said := watchSecrets(def).HideTruncated(string(output))
+		redacted := watchSecrets(def).HideTruncated(string(output))
 		if err != nil && ctx.Err() == nil {
-			log.Error("agent: the handler of a watch failed", "error", err, "output", said)
+			log.Error("agent: the handler of a watch failed", "error", err, "output", redacted)
 		} else {
-			log.Debug("agent: the handler of a watch has run", "output", said)
+			log.Debug("agent: the handler of a watch has run", "output", redacted)
 		}
 	}
 }
@@ -135,41 +135,41 @@ func withHostOnly(address string, err error) error {
 	if err == nil {
 		return nil
 	}
-	u, malformed := url.Parse(address)
-	if malformed != nil || u.Host == "" {
+	u, parseErr := url.Parse(address)
+	if parseErr != nil || u.Host == "" {
 		return errors.New("http_handler_config.path is not a valid URL")
 	}
-	if failed, ok := err.(*url.Error); ok {
-		err = failed.Err
+	if urlErr, ok := err.(*url.Error); ok {
+		err = urlErr.Err
 	}
 	return fmt.Errorf("request to %s: %w", u.Host, err)
 }
 
-// beginning keeps the first 4096 bytes that are written to it.
-type beginning []byte
+// prefixBuffer keeps the first 4096 bytes that are written to it.
+type prefixBuffer []byte
 
-func (b *beginning) Write(p []byte) (int, error) {
+func (b *prefixBuffer) Write(p []byte) (int, error) {
 	*b = append(*b, p[:min(len(p), 4096-len(*b))]...)
 	return len(p), nil
 }
 
-// send sends a view to the address of a watch.
-func send(ctx context.Context, to config.WatchRequest, s view) error {
+// sendWebhook sends a view to the address of a watch.
+func sendWebhook(ctx context.Context, hook config.WatchRequest, s watchState) error {
 	b, err := s.json()
 	if err != nil {
 		return err
 	}
-	r, err := http.NewRequestWithContext(ctx, to.Method, to.URL, bytes.NewReader(b))
+	r, err := http.NewRequestWithContext(ctx, hook.Method, hook.URL, bytes.NewReader(b))
 	if err != nil {
 		return err
 	}
-	r.Header = to.Header.Clone()
+	r.Header = hook.Header.Clone()
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("X-Consul-Index", strconv.FormatUint(s.index, 10))
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.TLSClientConfig = &tls.Config{InsecureSkipVerify: to.SkipVerify}
+	t.TLSClientConfig = &tls.Config{InsecureSkipVerify: hook.SkipVerify}
 	defer t.CloseIdleConnections()
-	resp, err := (&http.Client{Transport: t, Timeout: to.Timeout}).Do(r)
+	resp, err := (&http.Client{Transport: t, Timeout: hook.Timeout}).Do(r)
 	if err != nil {
 		return err
 	}

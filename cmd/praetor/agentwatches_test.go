@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-func TestTheWatchesOfAConfigurationRun(t *testing.T) {
+func TestConfiguredWatchesRun(t *testing.T) {
 	t.Parallel()
 	got := make(chan string, 10)
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
@@ -31,7 +31,7 @@ func TestTheWatchesOfAConfigurationRun(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	seen := func(file, want string) {
+	awaitFile := func(file, want string) {
 		t.Helper()
 		eventually(t, func() string {
 			if b, _ := os.ReadFile(filepath.Join(dir, file)); !strings.Contains(string(b), want) {
@@ -41,10 +41,10 @@ func TestTheWatchesOfAConfigurationRun(t *testing.T) {
 		})
 	}
 	write("first")
-	p := alone(t, "-config-file="+filepath.Join(dir, "w.json"))
-	seen("first", "null")
-	p.must(200, "PUT", "/v1/kv/a", "1")
-	seen("first", `"Value":"MQ=="`) // although the command failed the first time
+	p := startSingleServer(t, "-config-file="+filepath.Join(dir, "w.json"))
+	awaitFile("first", "null")
+	p.mustDo(200, "PUT", "/v1/kv/a", "1")
+	awaitFile("first", `"Value":"MQ=="`) // although the command failed the first time
 	for body := ""; !strings.Contains(body, "MQ=="); {
 		if body = <-got; !strings.HasPrefix(body, "watch") {
 			t.Errorf("the request has not the configured header: %q", body)
@@ -52,5 +52,5 @@ func TestTheWatchesOfAConfigurationRun(t *testing.T) {
 	}
 	write("second")
 	p.signal(syscall.SIGHUP)
-	seen("second", `"Value":"MQ=="`)
+	awaitFile("second", `"Value":"MQ=="`)
 }

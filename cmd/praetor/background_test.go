@@ -7,46 +7,46 @@ import (
 	"time"
 )
 
-// running is a command that runs in the background.
-type running struct {
+// backgroundCmd is a command that runs in the background.
+type backgroundCmd struct {
 	cmd  *exec.Cmd
 	out  output
-	over chan struct{}
+	done chan struct{}
 }
 
-// background starts a command in the background.
-func background(t testing.TB, args ...string) *running {
+// startBackground starts a command in the background.
+func startBackground(t testing.TB, args ...string) *backgroundCmd {
 	t.Helper()
-	r := prepared(t, args...)
+	r := newBackgroundCmd(t, args...)
 	r.start(t)
 	return r
 }
 
-// prepared is background before the start.
-func prepared(t testing.TB, args ...string) *running {
+// newBackgroundCmd is background before the start.
+func newBackgroundCmd(t testing.TB, args ...string) *backgroundCmd {
 	t.Helper()
-	r := &running{cmd: exec.Command(program(t), args...), over: make(chan struct{})}
+	r := &backgroundCmd{cmd: exec.Command(binaryPath(t), args...), done: make(chan struct{})}
 	r.cmd.Stdout, r.cmd.Stderr = &r.out, &r.out
 	return r
 }
 
-func (r *running) start(t testing.TB) {
+func (r *backgroundCmd) start(t testing.TB) {
 	t.Helper()
 	if err := r.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	go func() { _ = r.cmd.Wait(); close(r.over) }()
-	t.Cleanup(func() { _ = r.cmd.Process.Signal(syscall.SIGTERM); <-r.over })
+	go func() { _ = r.cmd.Wait(); close(r.done) }()
+	t.Cleanup(func() { _ = r.cmd.Process.Signal(syscall.SIGTERM); <-r.done })
 }
 
-// code waits for the command to end and returns its exit code.
-func (r *running) code(t testing.TB) int {
+// wait waits for the command to end and returns its exit code.
+func (r *backgroundCmd) wait(t testing.TB) int {
 	t.Helper()
 	select {
-	case <-r.over:
+	case <-r.done:
 		return r.cmd.ProcessState.ExitCode()
-	case <-time.After(hang):
-		t.Fatalf("%v runs on after %v: %s", r.cmd.Args, hang, &r.out)
+	case <-time.After(hangTimeout):
+		t.Fatalf("%v runs on after %v: %s", r.cmd.Args, hangTimeout, &r.out)
 		return -1
 	}
 }

@@ -19,21 +19,21 @@ import (
 
 // Bad input gets a clear error that says what to do, and changes nothing.
 
-func dev(t *testing.T, more ...string) *process {
+func startDevAgent(t *testing.T, extraArgs ...string) *process {
 	t.Helper()
-	ip := ownAddrs(t, 1)[0]
-	return start(t, ip, append([]string{"-dev", "-node=dev", "-bind=" + ip, "-client=" + ip}, more...)...).ready()
+	ip := reserveAddrs(t, 1)[0]
+	return start(t, ip, append([]string{"-dev", "-node=dev", "-bind=" + ip, "-client=" + ip}, extraArgs...)...).ready()
 }
 
 func TestBadRequests(t *testing.T) {
 	t.Parallel()
-	p := dev(t)
-	p.must(200, "PUT", "/v1/kv/there", "x")
-	before := p.must(200, "GET", "/v1/kv/there", "").header.Get("X-Consul-Index")
+	p := startDevAgent(t)
+	p.mustDo(200, "PUT", "/v1/kv/there", "x")
+	before := p.mustDo(200, "GET", "/v1/kv/there", "").header.Get("X-Consul-Index")
 	for _, tc := range []struct {
 		method, path, body string
 		status             int
-		says               string
+		want               string
 	}{
 		{"PUT", "/v1/kv/big", strings.Repeat("v", 512*1024+1), 413, "524288"},
 		{"PUT", "/v1/kv/there?cas=abc", "y", 400, "cas"},
@@ -55,9 +55,9 @@ func TestBadRequests(t *testing.T) {
 		{"PUT", "/v1/agent/service/deregister/none", "", 404, "none"},
 		{"PUT", "/v1/agent/check/pass/none", "", 404, "none"},
 	} {
-		a := p.must(tc.status, tc.method, tc.path, tc.body)
-		if !strings.Contains(strings.ToLower(a.body), strings.ToLower(tc.says)) {
-			t.Errorf("%s %s: %q does not say %q", tc.method, tc.path, a.body, tc.says)
+		a := p.mustDo(tc.status, tc.method, tc.path, tc.body)
+		if !strings.Contains(strings.ToLower(a.body), strings.ToLower(tc.want)) {
+			t.Errorf("%s %s: %q does not say %q", tc.method, tc.path, a.body, tc.want)
 		}
 		switch {
 		case tc.status == 405 && a.header.Get("Allow") == "":
@@ -66,31 +66,31 @@ func TestBadRequests(t *testing.T) {
 			t.Errorf("missing key: body %q, index %q", a.body, a.header.Get("X-Consul-Index"))
 		}
 	}
-	after := p.must(200, "GET", "/v1/kv/there", "")
+	after := p.mustDo(200, "GET", "/v1/kv/there", "")
 	if after.header.Get("X-Consul-Index") != before {
 		t.Errorf("a refused request changed something: index %s, before %s", after.header.Get("X-Consul-Index"), before)
 	}
 }
 
-// TestRefusesToStart collects what keeps an agent from starting.
-func TestRefusesToStart(t *testing.T) {
+// TestAgentStartupErrors collects what keeps an agent from starting.
+func TestAgentStartupErrors(t *testing.T) {
 	t.Parallel()
-	p := dev(t)
+	p := startDevAgent(t)
 	file := func(body string) string {
-		return filepath.Join(conf(t, map[string]string{"c.json": body}), "c.json")
+		return filepath.Join(configDirWith(t, map[string]string{"c.json": body}), "c.json")
 	}
-	taken := t.TempDir()
-	ips := ownAddrs(t, 2)
-	holder := start(t, ips[0], "-server", "-bootstrap", "-node=holder", "-bind="+ips[0], "-client="+ips[0], "-data-dir="+taken).ready()
+	usedDir := t.TempDir()
+	ips := reserveAddrs(t, 2)
+	holder := start(t, ips[0], "-server", "-bootstrap", "-node=holder", "-bind="+ips[0], "-client="+ips[0], "-data-dir="+usedDir).ready()
 	copied := t.TempDir()
-	if err := os.CopyFS(copied, os.DirFS(taken)); err != nil {
+	if err := os.CopyFS(copied, os.DirFS(usedDir)); err != nil {
 		t.Fatal(err)
 	}
 	second := []string{"-server", "-node=second", "-bind=" + ips[1], "-client=" + ips[1]}
 	for _, tc := range []struct {
 		name string
 		args []string
-		says []string
+		want []string
 	}{
 		{"broken JSON", []string{"-dev", "-config-file=" + file("{\n  \"server\": true,\n  \"ports\": {,}\n}")}, []string{"c.json", "3", "13"}},
 		{"unknown key", []string{"-dev", "-config-file=" + file(`{"datacentre": "x"}`)}, []string{"datacentre", "c.json", "datacenter"}},
@@ -98,33 +98,33 @@ func TestRefusesToStart(t *testing.T) {
 		{"no data directory", []string{"-server", "-bind=" + ips[1]}, []string{"data", "-dev"}},
 		{"port in use", []string{"-dev", "-bind=" + p.ip, "-client=" + p.ip}, []string{p.ip, "in use", "-serf-lan-port"}},
 		{"HTTP port in use", []string{"-dev", "-bind=" + ips[1], "-client=" + p.ip}, []string{p.ip + ":8500", "in use", "-http-port"}},
-		{"data directory in use", append(second, "-data-dir="+taken), []string{taken, "in use by another process"}},
+		{"data directory in use", append(second, "-data-dir="+usedDir), []string{usedDir, "in use by another process"}},
 		{"copy of a data directory", append(second, "-data-dir="+copied, "-join="+holder.ip), []string{"holder", holder.ip, "copies of one data directory"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			q := start(t, ips[1], tc.args...)
-			if code := q.exit(); code != 1 {
+			if code := q.wait(); code != 1 {
 				t.Errorf("exit code %d, want 1", code)
 			}
-			for _, s := range tc.says {
+			for _, s := range tc.want {
 				if !strings.Contains(q.out.String(), s) {
 					t.Errorf("the refusal does not say %q:\n%s", s, q.out)
 				}
 			}
 		})
 	}
-	holder.must(200, "PUT", "/v1/kv/still", "here")
+	holder.mustDo(200, "PUT", "/v1/kv/still", "here")
 }
 
-func TestCommandWithNoAgentToTalkTo(t *testing.T) {
+func TestCommandWithUnreachableAgent(t *testing.T) {
 	t.Parallel()
-	ip := ownAddrs(t, 1)[0]
+	ip := reserveAddrs(t, 1)[0]
 	for _, args := range [][]string{{"members"}, {"kv", "get", "a"}, {"info"}, {"catalog", "nodes"}, {"join", "127.0.0.1"}, {"leave"}} {
-		at := 1
+		nameLen := 1
 		if args[0] == "kv" || args[0] == "catalog" {
-			at = 2
+			nameLen = 2
 		}
-		full := append(append(append([]string{}, args[:at]...), "-http-addr="+ip+":8500"), args[at:]...)
+		full := append(append(append([]string{}, args[:nameLen]...), "-http-addr="+ip+":8500"), args[nameLen:]...)
 		out, stderr, code := cli(t, full...)
 		if code != 1 || !strings.Contains(stderr, ip+":8500") || !strings.Contains(stderr, "-http-addr") {
 			t.Errorf("praetor %v: exit %d\n%s%s", full, code, out, stderr)
@@ -136,8 +136,8 @@ func TestCommandWithNoAgentToTalkTo(t *testing.T) {
 // which must then still work.
 func TestGarbageOnEveryPort(t *testing.T) {
 	t.Parallel()
-	p := dev(t)
-	p.must(200, "PUT", "/v1/kv/a", "b")
+	p := startDevAgent(t)
+	p.mustDo(200, "PUT", "/v1/kv/a", "b")
 	garbage := func(n int) []byte { b := make([]byte, n); rand.Read(b); return b }
 	for _, port := range []int{8300, 8301, 8500, 8600} {
 		addr := net.JoinHostPort(p.ip, strconv.Itoa(port))
@@ -162,7 +162,7 @@ func TestGarbageOnEveryPort(t *testing.T) {
 		}
 		c.Close()
 	}
-	if a := p.must(200, "GET", "/v1/kv/a?raw", ""); a.body != "b" {
+	if a := p.mustDo(200, "GET", "/v1/kv/a?raw", ""); a.body != "b" {
 		t.Errorf("kv: %q", a.body)
 	}
 	if r := p.dig("dev.node.consul", dns.TypeA); len(r.Answer) != 1 {
@@ -178,17 +178,17 @@ func TestGarbageOnEveryPort(t *testing.T) {
 
 func TestValidate(t *testing.T) {
 	t.Parallel()
-	good := conf(t, confOf2014)
+	good := configDirWith(t, walkthroughConfig)
 	if out, stderr, code := cli(t, "validate", good); code != 0 {
-		t.Errorf("validate %v: exit %d\n%s%s", confOf2014, code, out, stderr)
+		t.Errorf("validate %v: exit %d\n%s%s", walkthroughConfig, code, out, stderr)
 	}
-	bad := conf(t, map[string]string{"a.json": "{\"service\": {\"name\": 5}}"})
+	bad := configDirWith(t, map[string]string{"a.json": "{\"service\": {\"name\": 5}}"})
 	if out, stderr, code := cli(t, "validate", bad); code != 1 || !strings.Contains(out+stderr, "a.json") {
 		t.Errorf("validate of a bad file: exit %d\n%s%s", code, out, stderr)
 	}
 }
 
-func TestHelpTeaches(t *testing.T) {
+func TestHelpAndSuggestions(t *testing.T) {
 	t.Parallel()
 	out, _, code := cli(t, "-h")
 	if code != 0 {
@@ -213,8 +213,8 @@ func TestHelpTeaches(t *testing.T) {
 // allowed to make one.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	dir := smallDisk(t, "40m")
-	ip := ownAddrs(t, 1)[0]
+	dir := mountSmallDisk(t, "40m")
+	ip := reserveAddrs(t, 1)[0]
 	p := start(t, ip, "-server", "-bootstrap", "-node=full", "-bind="+ip, "-client="+ip, "-data-dir="+dir).ready()
 	value := strings.Repeat("v", 400*1024)
 	acked := 0
@@ -228,35 +228,35 @@ func TestFullDisk(t *testing.T) {
 	if acked == 0 || acked == 200 {
 		t.Fatalf("%d writes of 400 KiB were acknowledged on 40 MiB", acked)
 	}
-	if code := p.exit(); code != 1 || !strings.Contains(p.out.String(), "no space left") {
+	if code := p.wait(); code != 1 || !strings.Contains(p.out.String(), "no space left") {
 		t.Errorf("exit %d; the log does not say that the disk is full:\n%s", code, p.out)
 	}
-	grow(t, dir, "400m")
+	growDisk(t, dir, "400m")
 	p.run()
 	p.ready()
 	if keys := get[[]string](p, "/v1/kv/full/?keys"); len(keys) < acked {
 		t.Errorf("%d of %d acknowledged writes are there", len(keys), acked)
 	}
-	if got := p.must(200, "GET", fmt.Sprintf("/v1/kv/full/%03d?raw", acked-1), ""); !bytes.Equal([]byte(got.body), []byte(value)) {
+	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/full/%03d?raw", acked-1), ""); !bytes.Equal([]byte(got.body), []byte(value)) {
 		t.Error("the last acknowledged value is not what was written")
 	}
 }
 
 // An agent may replace a dead machine with the same name, which counts as
 // failed only later. So it must say that the name is taken, and try again.
-func TestAgentWhoseNameIsTakenTriesAgain(t *testing.T) {
+func TestAgentRetriesJoinAfterNameConflict(t *testing.T) {
 	t.Parallel()
-	holder := alone(t, "-node=holder")
-	ip := ownAddrs(t, 1)[0]
+	holder := startSingleServer(t, "-node=holder")
+	ip := reserveAddrs(t, 1)[0]
 	p := start(t, ip, "-node=holder", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+holder.ip, "-retry-interval=1s")
-	p.says("the name belongs to node")
-	p.says("give this agent another one with -node")
-	holder.sees(1)
+	p.awaitOutput("the name belongs to node")
+	p.awaitOutput("give this agent another one with -node")
+	holder.awaitMemberCount(1)
 	holder.kill()
 	holder.args = append(holder.args, "-node=server")
 	holder.run()
 	eventually(t, func() string {
-		if got := names(p, "", api.MemberAlive); !slices.Equal(got, []string{"holder", "server"}) {
+		if got := memberNames(p, "", api.MemberAlive); !slices.Equal(got, []string{"holder", "server"}) {
 			return fmt.Sprint("it sees ", got)
 		}
 		return ""

@@ -91,13 +91,13 @@ func catalogNodes(ctx context.Context, c *invocation, service string, detailed b
 	for _, n := range nodes {
 		if detailed {
 			rows = append(rows, []string{n.Node, n.ID, n.Address, n.Datacenter,
-				pairs(n.TaggedAddresses, ", "), pairs(n.Meta, ", ")})
+				formatPairs(n.TaggedAddresses, ", "), formatPairs(n.Meta, ", ")})
 			continue
 		}
 		short, _, _ := strings.Cut(n.ID, "-")
 		rows = append(rows, []string{n.Node, short, n.Address, n.Datacenter})
 	}
-	table(c.stdout, rows)
+	printTable(c.stdout, rows)
 	return nil
 }
 
@@ -126,7 +126,7 @@ Lists the names of all services that have an instance, whatever its health.
 }
 
 func catalogServices(ctx context.Context, c *invocation, node string, tags bool, o client.QueryOptions) error {
-	services, err := servicesOn(ctx, c, node, o)
+	services, err := listServices(ctx, c, node, o)
 	if err != nil {
 		return err
 	}
@@ -143,12 +143,12 @@ func catalogServices(ctx context.Context, c *invocation, node string, tags bool,
 		}
 		rows = append(rows, row)
 	}
-	table(c.stdout, rows)
+	printTable(c.stdout, rows)
 	return nil
 }
 
-// servicesOn returns the names and tags of all services, or of those on a node.
-func servicesOn(ctx context.Context, c *invocation, node string, o client.QueryOptions) (map[string][]string, error) {
+// listServices returns the names and tags of all services, or of those on a node.
+func listServices(ctx context.Context, c *invocation, node string, o client.QueryOptions) (map[string][]string, error) {
 	if node == "" {
 		services, _, err := c.client.Catalog.Services(ctx, o)
 		return services, err
@@ -156,12 +156,12 @@ func servicesOn(ctx context.Context, c *invocation, node string, o client.QueryO
 	if len(o.NodeMeta) > 0 {
 		return nil, usageError("-node and -node-meta are given, and one of them may be")
 	}
-	on, _, err := c.client.Catalog.Node(ctx, node, o)
-	if err != nil || on == nil {
+	nodeServices, _, err := c.client.Catalog.Node(ctx, node, o)
+	if err != nil || nodeServices == nil {
 		return nil, err
 	}
 	services := make(map[string][]string)
-	for _, s := range on.Services {
+	for _, s := range nodeServices.Services {
 		services[s.Service] = append(services[s.Service], s.Tags...)
 	}
 	for name, tags := range services {
@@ -183,12 +183,12 @@ func readOptions(stale bool) client.QueryOptions {
 	return client.QueryOptions{}
 }
 
-// listing has the options of a command that lists things.
-type listing struct{ client.QueryOptions }
+// listOptions has the options of a command that lists things.
+type listOptions struct{ client.QueryOptions }
 
 // listFlags declares -filter and -node-meta.
-func listFlags(fs *flag.FlagSet) *listing {
-	o := new(listing)
+func listFlags(fs *flag.FlagSet) *listOptions {
+	o := new(listOptions)
 	filterFlag(fs, &o.Filter)
 	fs.Var((*repeatedPairs)(&o.NodeMeta), "node-meta", "only nodes with this metadata, `KEY=VALUE`; may be repeated")
 	return o
@@ -196,7 +196,7 @@ func listFlags(fs *flag.FlagSet) *listing {
 
 // finish completes the options after they were parsed. These commands have no
 // arguments.
-func (o *listing) finish(c *invocation, stale bool) error {
+func (o *listOptions) finish(c *invocation, stale bool) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}

@@ -21,16 +21,16 @@ const childGrace = 5 * time.Second
 // child is a command that runs while a lock is held. It has its own process
 // group, so that all processes that it starts end with it.
 type child struct {
-	line         []string
+	argv         []string
 	shell, stdin bool
 	ignored      []os.Signal // signals that this process ignores, and the command must not
 	streams      streams
 }
 
-// failedChild is the error of a command that has ended with a failure.
-type failedChild struct{ err error }
+// childError is the error of a command that has ended with a failure.
+type childError struct{ err error }
 
-func (f *failedChild) Error() string { return "the command failed: " + f.err.Error() }
+func (f *childError) Error() string { return "the command failed: " + f.err.Error() }
 
 // run runs the command until it ends. It ends the command when ctx ends,
 // because this process was interrupted, or when held ends, because the lock is
@@ -41,11 +41,11 @@ func (ch *child) run(ctx, held context.Context) error {
 	// lock is lost, and the command must not go on.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	line := ch.line
+	argv := ch.argv
 	if ch.shell {
-		line = shellOf(line)
+		argv = shellCommand(argv)
 	}
-	cmd := exec.Command(line[0], line[1:]...)
+	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "CONSUL_LOCK_HELD=true")
 	cmd.Stdout, cmd.Stderr = ch.streams.stdout, ch.streams.stderr
 	if ch.stdin {
@@ -53,27 +53,27 @@ func (ch *child) run(ctx, held context.Context) error {
 			return fmt.Errorf("pass the input to the command: %w", err)
 		}
 	}
-	cmd.SysProcAttr = ownGroup()
+	cmd.SysProcAttr = processGroupAttr()
 	cmd.WaitDelay = childGrace // do not wait longer for processes that have inherited the output
 	if err := ch.start(cmd); err != nil {
 		return fmt.Errorf("start the command: %w", err)
 	}
-	over := make(chan struct{})
-	ended := make(chan error, 1)
+	exited := make(chan struct{})
+	result := make(chan error, 1)
 	go func() {
 		err := cmd.Wait()
-		close(over)
-		ended <- err
+		close(exited)
+		result <- err
 	}()
 	select {
-	case <-over:
+	case <-exited:
 	case <-ctx.Done():
-		endGroup(cmd.Process.Pid, childGrace, over)
+		terminateGroup(cmd.Process.Pid, childGrace, exited)
 	case <-held.Done():
-		endGroup(cmd.Process.Pid, grace(held), over)
+		terminateGroup(cmd.Process.Pid, remainingGrace(held), exited)
 	}
-	if err := <-ended; err != nil {
-		return &failedChild{err}
+	if err := <-result; err != nil {
+		return &childError{err}
 	}
 	return nil
 }
@@ -118,9 +118,9 @@ func isTerminal(in io.Reader) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// grace returns how long a command may still run after its lock is lost: until
+// remainingGrace returns how long a command may still run after its lock is lost: until
 // another client can get the lock.
-func grace(held context.Context) time.Duration {
+func remainingGrace(held context.Context) time.Duration {
 	var lost *client.LostError
 	if !errors.As(context.Cause(held), &lost) {
 		return 0
@@ -128,16 +128,16 @@ func grace(held context.Context) time.Duration {
 	return min(childGrace, time.Until(lost.Until))
 }
 
-// endGroup ends a process group. It sends SIGTERM first. It sends SIGKILL after
+// terminateGroup ends a process group. It sends SIGTERM first. It sends SIGKILL after
 // the grace period, or when the leader of the group has ended, for the case
 // that other processes are left.
-func endGroup(leader int, grace time.Duration, over <-chan struct{}) {
+func terminateGroup(leader int, grace time.Duration, exited <-chan struct{}) {
 	if grace > 0 {
 		signalGroup(leader, syscall.SIGTERM)
 		t := time.NewTimer(grace)
 		defer t.Stop()
 		select {
-		case <-over:
+		case <-exited:
 		case <-t.C:
 		}
 	}

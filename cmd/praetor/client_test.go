@@ -13,10 +13,10 @@ import (
 // These tests show what a client agent does when its servers or other agents
 // are missing.
 
-func clientOf(t *testing.T, join string, more ...string) *process {
+func startClient(t *testing.T, join string, extraArgs ...string) *process {
 	t.Helper()
-	ip := ownAddrs(t, 1)[0]
-	return start(t, ip, append([]string{"-node=client", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + join}, more...)...)
+	ip := reserveAddrs(t, 1)[0]
+	return start(t, ip, append([]string{"-node=client", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + join}, extraArgs...)...)
 }
 
 // TestClientSwitchesToAnotherServer kills each server in turn, so that it also
@@ -24,8 +24,8 @@ func clientOf(t *testing.T, join string, more ...string) *process {
 func TestClientSwitchesToAnotherServer(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills each server in turn")
-	ps := cluster(t, 3)
-	client := clientOf(t, ps[0].ip).ready()
+	ps := startCluster(t, 3)
+	client := startClient(t, ps[0].ip).ready()
 	for i, p := range ps {
 		p.kill()
 		eventually(t, func() string {
@@ -44,12 +44,12 @@ func TestClientSwitchesToAnotherServer(t *testing.T) {
 	for _, p := range ps {
 		p.kill()
 	}
-	began := time.Now()
+	started := time.Now()
 	a, err := client.do("GET", "/v1/kv/after/0", "")
 	if err != nil || a.status != 500 || !strings.Contains(a.body, "No cluster leader") {
 		t.Errorf("with all servers dead: %v %+v", err, a)
 	}
-	if d := time.Since(began); d < 5*time.Second {
+	if d := time.Since(started); d < 5*time.Second {
 		t.Errorf("given up after %v; a restart of the servers takes longer", d)
 	}
 }
@@ -59,20 +59,20 @@ func TestClientSwitchesToAnotherServer(t *testing.T) {
 // the wrong keys.
 func TestClientStaysWithItsCluster(t *testing.T) {
 	t.Parallel()
-	ips := ownAddrs(t, 2)
+	ips := reserveAddrs(t, 2)
 	var own, other *process
 	for i, p := range []**process{&own, &other} {
 		*p = start(t, ips[i], "-server", "-bootstrap", "-node="+ips[i], "-bind="+ips[i], "-client="+ips[i], "-data-dir="+t.TempDir())
 	}
-	own.ready().must(200, "PUT", "/v1/kv/colour", "own")
-	other.ready().must(200, "PUT", "/v1/kv/colour", "other")
-	client := clientOf(t, own.ip).ready()
-	client.must(200, "GET", "/v1/kv/colour", "")
+	own.ready().mustDo(200, "PUT", "/v1/kv/colour", "own")
+	other.ready().mustDo(200, "PUT", "/v1/kv/colour", "other")
+	client := startClient(t, own.ip).ready()
+	client.mustDo(200, "GET", "/v1/kv/colour", "")
 	if _, stderr, code := cli(t, "join", "-http-addr="+other.ip+":8500", own.ip); code != 0 {
 		t.Fatal(stderr)
 	}
 	for _, p := range []*process{own, other, client} {
-		p.sees(3)
+		p.awaitMemberCount(3)
 	}
 	own.kill()
 	client.kill()
@@ -97,9 +97,9 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 	})
 }
 
-func TestClientWithoutServersLeavesAtOnce(t *testing.T) {
+func TestClientWithoutServersLeavesImmediately(t *testing.T) {
 	t.Parallel()
-	ip := ownAddrs(t, 1)[0]
+	ip := reserveAddrs(t, 1)[0]
 	p := start(t, ip, "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())
 	eventually(t, func() string {
 		if a, err := p.do("GET", "/v1/agent/self", ""); err != nil || a.status != 200 {
@@ -108,17 +108,17 @@ func TestClientWithoutServersLeavesAtOnce(t *testing.T) {
 		return ""
 	})
 	p.signal(syscall.SIGINT)
-	if code := p.exit(); code != 0 || !strings.Contains(p.out.String(), "has left") {
+	if code := p.wait(); code != 0 || !strings.Contains(p.out.String(), "has left") {
 		t.Errorf("exit %d:\n%s", code, p.out)
 	}
 }
 
-func TestAgentOfAnotherDatacenterIsNoMember(t *testing.T) {
+func TestAgentFromAnotherDatacenterCannotJoin(t *testing.T) {
 	t.Parallel()
-	server := dev(t)
-	alien := clientOf(t, server.ip, "-dc=mars")
+	server := startDevAgent(t)
+	foreign := startClient(t, server.ip, "-dc=mars")
 	eventually(t, func() string {
-		if !strings.Contains(alien.out.String(), "another -datacenter") {
+		if !strings.Contains(foreign.out.String(), "another -datacenter") {
 			return "the alien is not told why"
 		}
 		return ""
@@ -128,9 +128,9 @@ func TestAgentOfAnotherDatacenterIsNoMember(t *testing.T) {
 	}
 }
 
-func TestServerKeepsTheIDOfItsLog(t *testing.T) {
+func TestServerRequiresNodeIDMatchingItsLog(t *testing.T) {
 	t.Parallel()
-	p, dir := lone(t)
+	p, dir := stoppedServerWithData(t)
 	file := filepath.Join(dir, "node-id")
 	id, err := os.ReadFile(file)
 	if err != nil {
@@ -144,7 +144,7 @@ func TestServerKeepsTheIDOfItsLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.run()
-		if code := p.exit(); code != 1 || !strings.Contains(p.out.String(), "node-id") {
+		if code := p.wait(); code != 1 || !strings.Contains(p.out.String(), "node-id") {
 			t.Errorf("exit %d:\n%s", code, p.out)
 		}
 	}

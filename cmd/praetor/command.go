@@ -25,9 +25,9 @@ type command struct {
 	// runs the command after the options were parsed.
 	options func(*flag.FlagSet) action
 
-	// whole, if it is set, runs the command with all its arguments. Then
+	// runRaw, if it is set, runs the command with all its arguments. Then
 	// options is not used.
-	whole func(ctx context.Context, args []string, s streams) int
+	runRaw func(ctx context.Context, args []string, s streams) int
 	// local commands do not talk to an agent, and have no -http-addr.
 	local bool
 }
@@ -49,17 +49,17 @@ type usageError string
 
 func (e usageError) Error() string { return string(e) }
 
-// errNothing ends a command with exitNothing.
-var errNothing = errors.New("nothing matched")
+// errNegativeResult ends a command with exitNegativeResult.
+var errNegativeResult = errors.New("nothing matched")
 
 // run parses the arguments, runs the command and returns the exit code.
 func (cmd command) run(ctx context.Context, args []string, s streams) int {
-	if cmd.whole != nil {
-		return cmd.whole(ctx, args, s)
+	if cmd.runRaw != nil {
+		return cmd.runRaw(ctx, args, s)
 	}
 	fs := flag.NewFlagSet(cmd.name, flag.ContinueOnError)
 	fs.SetOutput(io.Discard)
-	do := cmd.options(fs)
+	act := cmd.options(fs)
 	var conn connection
 	if !cmd.local {
 		conn.register(fs)
@@ -70,34 +70,34 @@ func (cmd command) run(ctx context.Context, args []string, s streams) int {
 		fmt.Fprint(s.stdout, cmd.help(fs))
 		return exitOK
 	case err != nil:
-		return cmd.fail(usageError(err.Error()), conn, s)
+		return cmd.report(usageError(err.Error()), conn, s)
 	}
 	in := &invocation{streams: s, args: fs.Args()}
 	if !cmd.local {
-		if err := conn.oneNamespace(cmd.name); err != nil {
-			return cmd.fail(usageError(err.Error()), conn, s)
+		if err := conn.checkNamespace(cmd.name); err != nil {
+			return cmd.report(usageError(err.Error()), conn, s)
 		}
 		if in.tokenOrigin, err = conn.findToken(fs); err != nil {
-			return cmd.fail(usageError(err.Error()), conn, s)
+			return cmd.report(usageError(err.Error()), conn, s)
 		}
 		if in.client, err = conn.dial(fs); err != nil {
-			return cmd.fail(usageError(err.Error()), conn, s)
+			return cmd.report(usageError(err.Error()), conn, s)
 		}
 		conn.address = in.client.Address()
 	}
-	return cmd.fail(do(ctx, in), conn, s)
+	return cmd.report(act(ctx, in), conn, s)
 }
 
-// isGiven reports whether the command line has an option.
-func isGiven(fs *flag.FlagSet, name string) (given bool) {
-	fs.Visit(func(f *flag.Flag) { given = given || f.Name == name })
-	return given
+// isFlagSet reports whether the command line has an option.
+func isFlagSet(fs *flag.FlagSet, name string) (found bool) {
+	fs.Visit(func(f *flag.Flag) { found = found || f.Name == name })
+	return found
 }
 
-// notEmpty returns an error if one of the options is given with an empty value.
+// rejectEmptyFlags returns an error if one of the options is given with an empty value.
 // Without the option the command is about all things, and an empty value
 // usually comes from an unset variable.
-func notEmpty(fs *flag.FlagSet, names ...string) (err error) {
+func rejectEmptyFlags(fs *flag.FlagSet, names ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
 		if f.Value.String() == "" && slices.Contains(names, f.Name) {
 			err = usageError(fmt.Sprintf("-%s is empty: leave it out if you mean all", f.Name))
@@ -106,14 +106,14 @@ func notEmpty(fs *flag.FlagSet, names ...string) (err error) {
 	return err
 }
 
-// fail prints an error, if there is one, and returns the exit code.
-func (cmd command) fail(err error, conn connection, s streams) int {
+// report prints an error, if there is one, and returns the exit code.
+func (cmd command) report(err error, conn connection, s streams) int {
 	var usage usageError
 	switch {
 	case err == nil:
 		return exitOK
-	case errors.Is(err, errNothing):
-		return exitNothing
+	case errors.Is(err, errNegativeResult):
+		return exitNegativeResult
 	case errors.As(err, &usage):
 		fmt.Fprintf(s.stderr, "praetor %s: %v\nUsage: praetor %s %s\nRun 'praetor %s -h' for help.\n",
 			cmd.name, redact.Error(err), cmd.name, cmd.usage, cmd.name)

@@ -44,7 +44,7 @@ func TestScripts(t *testing.T) {
 			Now: func() time.Time { return time.Date(2030, 1, 2, 13, 0, 0, 0, time.UTC) }}))
 		t.Cleanup(srv.Close)
 		dir := t.TempDir()
-		places := []string{"$AGENT", srv.Listener.Addr().String(), "$NOBODY", unused(t), "$DIR", dir}
+		placeholders := []string{"$AGENT", srv.Listener.Addr().String(), "$NOBODY", unusedAddr(t), "$DIR", dir}
 		return func(c script.Command) string {
 			switch c.Verb {
 			case "file":
@@ -53,15 +53,15 @@ func TestScripts(t *testing.T) {
 				}
 				return ""
 			case "consul":
-				consulSnapshot(t, filepath.Join(dir, c.Arg(0)))
+				writeConsulSnapshot(t, filepath.Join(dir, c.Arg(0)))
 				return ""
 			case "register":
 				return register(t, srv.URL, c.Input)
 			case "calls":
 				return strings.Join(append(agent.Took(), store.Took()...), "\n")
 			case "unwell":
-				ill := &store.Health.Servers[2]
-				ill.Healthy, ill.Gossip, ill.LastContact = false, "failed", 9*time.Second
+				failed := &store.Health.Servers[2]
+				failed.Healthy, failed.Gossip, failed.LastContact = false, "failed", 9*time.Second
 				store.Health.Healthy, store.Health.FailureTolerance = false, 0
 				return ""
 			case "store":
@@ -71,13 +71,13 @@ func TestScripts(t *testing.T) {
 				}
 				return ""
 			}
-			return praetor(t, c, strings.NewReplacer(places...), strings.NewReplacer(reversed(places)...))
+			return runScriptCommand(t, c, strings.NewReplacer(placeholders...), strings.NewReplacer(swapPairs(placeholders)...))
 		}
 	})
 }
 
-// consulSnapshot returns an archive whose state begins like that of Consul.
-func consulSnapshot(t *testing.T, name string) {
+// writeConsulSnapshot returns an archive whose state begins like that of Consul.
+func writeConsulSnapshot(t *testing.T, name string) {
 	var b bytes.Buffer
 	err := archive.Write(&b, archive.Meta{ID: "2-12-1603221729747", Index: 12, Term: 2}, func(w io.Writer) error {
 		_, err := io.WriteString(w, "\x81\xa9LastIndex\x0c")
@@ -104,10 +104,10 @@ func register(t *testing.T, url, body string) string {
 	return ""
 }
 
-// praetor runs a command line and returns its output and exit code.
-func praetor(t *testing.T, c script.Command, in, out *strings.Replacer) string {
+// runScriptCommand runs a command line and returns its output and exit code.
+func runScriptCommand(t *testing.T, c script.Command, in, out *strings.Replacer) string {
 	var args []string
-	for _, a := range words(t, c) {
+	for _, a := range scriptArgs(t, c) {
 		args = append(args, in.Replace(a))
 	}
 	var stdout, stderr bytes.Buffer
@@ -120,12 +120,12 @@ func praetor(t *testing.T, c script.Command, in, out *strings.Replacer) string {
 	if code != 0 {
 		fmt.Fprintf(&b, "[exit %d]\n", code)
 	}
-	return trailing(out.Replace(b.String()))
+	return trimTrailingSpaces(out.Replace(b.String()))
 }
 
-// words returns the command's arguments in order. Package script separates
+// scriptArgs returns the command's arguments in order. Package script separates
 // arguments with a "=", so words splits the line again.
-func words(t *testing.T, c script.Command) []string {
+func scriptArgs(t *testing.T, c script.Command) []string {
 	t.Helper()
 	file, line, _ := strings.Cut(c.Pos, ":")
 	src, err := os.ReadFile(filepath.Join("testdata", file))
@@ -147,8 +147,8 @@ func words(t *testing.T, c script.Command) []string {
 	return list
 }
 
-// trailing matches spaces at the ends of lines, which many editors remove.
-func trailing(s string) string {
+// trimTrailingSpaces matches spaces at the ends of lines, which many editors remove.
+func trimTrailingSpaces(s string) string {
 	lines := strings.Split(s, "\n")
 	for i := range lines {
 		lines[i] = strings.TrimRight(lines[i], " ")
@@ -156,7 +156,7 @@ func trailing(s string) string {
 	return strings.Join(lines, "\n")
 }
 
-func reversed(pairs []string) []string {
+func swapPairs(pairs []string) []string {
 	var list []string
 	for i := 0; i < len(pairs); i += 2 {
 		list = append(list, pairs[i+1], pairs[i])
@@ -164,8 +164,8 @@ func reversed(pairs []string) []string {
 	return list
 }
 
-// unused returns an address where nobody listens.
-func unused(t *testing.T) string {
+// unusedAddr returns an address where nobody listens.
+func unusedAddr(t *testing.T) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -176,9 +176,9 @@ func unused(t *testing.T) string {
 
 // Every command must have a line for the list, and a help text with an example
 // and every option.
-func TestEveryCommandHasAHelpfulText(t *testing.T) {
+func TestEveryCommandHasHelp(t *testing.T) {
 	for _, c := range commands() {
-		if c.whole != nil {
+		if c.runRaw != nil {
 			continue // it has its own help
 		}
 		var stdout, stderr bytes.Buffer
@@ -202,7 +202,7 @@ func TestEveryCommandHasAHelpfulText(t *testing.T) {
 	}
 }
 
-func TestTheOldRPCAddressStandsForAnHTTPAddress(t *testing.T) {
+func TestLegacyRPCAddrMapsToHTTPAddr(t *testing.T) {
 	for _, test := range []struct{ http, rpc, want string }{
 		{"", "", "127.0.0.1:8500"},
 		{"", "10.0.0.1:8400", "10.0.0.1:8500"},
@@ -228,7 +228,7 @@ func TestTheOldRPCAddressStandsForAnHTTPAddress(t *testing.T) {
 }
 
 // The environment names the agent when no option does.
-func TestTheEnvironmentNamesTheAgent(t *testing.T) {
+func TestConnectionSettingsFromEnvironment(t *testing.T) {
 	var tokens []string
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tokens = append(tokens, r.Header.Get("X-Consul-Token"))

@@ -66,7 +66,7 @@ func completions(ctx context.Context, line string) []string {
 			words = append(words, name[len(before)])
 		}
 	}
-	if cmd, _, ok := find(before); ok && strings.HasPrefix(last, "-") {
+	if cmd, _, ok := findCommand(before); ok && strings.HasPrefix(last, "-") {
 		var help strings.Builder
 		cmd.run(ctx, []string{"-h"}, streams{nil, &help, &help})
 		for _, option := range optionInHelp.FindAllString(help.String(), -1) {

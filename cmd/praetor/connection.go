@@ -17,9 +17,9 @@ import (
 	"praetor/internal/lib/textfile"
 )
 
-// rpcDistance is the difference between the HTTP port, 8500, and the RPC port
+// rpcPortOffset is the difference between the HTTP port, 8500, and the RPC port
 // that agents had in 2014, 8400.
-const rpcDistance = 100
+const rpcPortOffset = 100
 
 // connection has the options of every command that talks to an agent.
 type connection struct {
@@ -55,9 +55,9 @@ func (c *connection) register(fs *flag.FlagSet) {
 	}
 }
 
-// oneNamespace returns an error if a command is to act in a namespace of its
+// checkNamespace returns an error if a command is to act in a namespace of its
 // own. Its keys and services would get among those of everybody.
-func (c *connection) oneNamespace(command string) error {
+func (c *connection) checkNamespace(command string) error {
 	group, _, _ := strings.Cut(command, " ")
 	if c.namespace == "" || c.namespace == "default" || !slices.Contains([]string{"acl", "kv", "lock", "session", "services", "catalog", "watch"}, group) {
 		return nil
@@ -78,31 +78,31 @@ const anonymousSecret = "anonymous"
 // -token="$TOKEN" to clusters without ACLs too.
 func (c *connection) findToken(fs *flag.FlagSet) (origin string, err error) {
 	emptyOption := ""
-	for _, from := range []struct{ origin, file, token string }{
+	for _, source := range []struct{ origin, file, token string }{
 		{"-token-file", c.tokenFile, ""}, {"-token", "", c.token},
 		{"$CONSUL_HTTP_TOKEN_FILE", os.Getenv("CONSUL_HTTP_TOKEN_FILE"), ""}, {"$CONSUL_HTTP_TOKEN", "", os.Getenv("CONSUL_HTTP_TOKEN")},
 	} {
-		option, isOption := strings.CutPrefix(from.origin, "-")
-		switch c.token = strings.TrimSpace(from.token); {
-		case from.file+c.token == "":
-			if isOption && isGiven(fs, option) {
-				emptyOption = from.origin
+		option, isOption := strings.CutPrefix(source.origin, "-")
+		switch c.token = strings.TrimSpace(source.token); {
+		case source.file+c.token == "":
+			if isOption && isFlagSet(fs, option) {
+				emptyOption = source.origin
 			}
 			continue
 		case emptyOption != "" && !isOption:
-			return "", fmt.Errorf("%s is empty: leave it out to use %s", emptyOption, from.origin)
-		case from.file != "":
-			c.token, err = textfile.ReadSecret(from.file)
+			return "", fmt.Errorf("%s is empty: leave it out to use %s", emptyOption, source.origin)
+		case source.file != "":
+			c.token, err = textfile.ReadSecret(source.file)
 		}
 		switch {
 		case errors.Is(err, textfile.ErrEmpty) && (fs.Name() == "login" || fs.Name() == "acl bootstrap"):
 			c.token = anonymousSecret // they need no token, and may be about to fill that file
 		case err != nil:
-			return "", fmt.Errorf("%s: %w", from.origin, err)
+			return "", fmt.Errorf("%s: %w", source.origin, err)
 		case strings.ContainsFunc(c.token, unicode.IsControl):
-			return "", fmt.Errorf("%s: expected only the SecretID, on one line", from.origin)
+			return "", fmt.Errorf("%s: expected only the SecretID, on one line", source.origin)
 		}
-		return from.origin, nil
+		return source.origin, nil
 	}
 	if emptyOption != "" {
 		c.token = anonymousSecret
@@ -118,10 +118,10 @@ func (c *connection) dial(fs *flag.FlagSet) (*client.Client, error) {
 			return nil, fmt.Errorf("-rpc-addr %q: expected HOST:PORT", c.rpcAddress)
 		}
 		p, err := strconv.Atoi(port)
-		if err != nil || p < 1 || p > 65535-rpcDistance {
-			return nil, fmt.Errorf("-rpc-addr %q: expected a port between 1 and %d", c.rpcAddress, 65535-rpcDistance)
+		if err != nil || p < 1 || p > 65535-rpcPortOffset {
+			return nil, fmt.Errorf("-rpc-addr %q: expected a port between 1 and %d", c.rpcAddress, 65535-rpcPortOffset)
 		}
-		c.address = net.JoinHostPort(host, strconv.Itoa(p+rpcDistance))
+		c.address = net.JoinHostPort(host, strconv.Itoa(p+rpcPortOffset))
 	}
 	tls, err := c.tls.config(fs)
 	if err != nil {
@@ -134,34 +134,34 @@ func (c *connection) dial(fs *flag.FlagSet) (*client.Client, error) {
 // For an error from the agent, it uses only the agent's message. It keeps what
 // a command has added to the error, for example how much is done already.
 func (c *connection) explain(err error) string {
-	var answer *client.Error
-	var transport *url.Error
+	var apiErr *client.Error
+	var urlErr *url.Error
 	switch {
-	case errors.As(err, &answer) && strings.Contains(answer.Message, "HTTP request to an HTTPS server"):
+	case errors.As(err, &apiErr) && strings.Contains(apiErr.Message, "HTTP request to an HTTPS server"):
 		return fmt.Sprintf("%s speaks HTTPS: use -http-addr=https://%[1]s", c.address)
-	case errors.As(err, &answer) && answer.Message != "":
-		return strings.Replace(err.Error(), answer.Error(), answer.Message, 1)
-	case errors.As(err, &transport) && !errors.Is(err, context.Canceled):
+	case errors.As(err, &apiErr) && apiErr.Message != "":
+		return strings.Replace(err.Error(), apiErr.Error(), apiErr.Message, 1)
+	case errors.As(err, &urlErr) && !errors.Is(err, context.Canceled):
 		if advice := c.tls.advice(err); advice != "" {
-			return strings.Replace(err.Error(), transport.Error(), fmt.Sprintf("HTTPS to %s failed: %v. %s", c.address, reason(transport.Err), advice), 1)
+			return strings.Replace(err.Error(), urlErr.Error(), fmt.Sprintf("HTTPS to %s failed: %v. %s", c.address, rootCause(urlErr.Err), advice), 1)
 		}
-		return strings.Replace(err.Error(), transport.Error(), fmt.Sprintf(
+		return strings.Replace(err.Error(), urlErr.Error(), fmt.Sprintf(
 			"no agent answers at %s: %v. Start one with 'praetor agent -dev', or name another with -http-addr",
-			c.address, reason(transport.Err)), 1)
+			c.address, rootCause(urlErr.Err)), 1)
 	}
 	return err.Error()
 }
 
-// reason returns the innermost cause of a failed request, such as "connection
+// rootCause returns the innermost cause of a failed request, such as "connection
 // refused".
-func reason(err error) error {
-	var syscall *os.SyscallError
-	var dns *net.DNSError
+func rootCause(err error) error {
+	var syscallErr *os.SyscallError
+	var dnsErr *net.DNSError
 	switch {
-	case errors.As(err, &syscall):
-		return syscall.Err
-	case errors.As(err, &dns):
-		return dns
+	case errors.As(err, &syscallErr):
+		return syscallErr.Err
+	case errors.As(err, &dnsErr):
+		return dnsErr
 	}
 	return err
 }

@@ -14,9 +14,9 @@ import (
 )
 
 // Scripts that were written for Consul pass these options to any command.
-func TestEveryCommandTakesTheGeneralOptions(t *testing.T) {
+func TestEveryCommandAcceptsCommonFlags(t *testing.T) {
 	for _, c := range commands() {
-		if c.local || c.whole != nil {
+		if c.local || c.runRaw != nil {
 			continue
 		}
 		args := strings.Fields(c.name)
@@ -33,7 +33,7 @@ func TestEveryCommandTakesTheGeneralOptions(t *testing.T) {
 	}
 }
 
-func TestACommandChecksTheCertificateOfItsAgent(t *testing.T) {
+func TestCommandVerifiesAgentCertificate(t *testing.T) {
 	agent := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `["x/a"]`)
 	}))
@@ -62,7 +62,7 @@ func TestACommandChecksTheCertificateOfItsAgent(t *testing.T) {
 	}
 }
 
-func TestNothingIsWrittenIntoANamespaceThatDoesNotExist(t *testing.T) {
+func TestWriteToNamespaceIsRejected(t *testing.T) {
 	agent := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("%s %s was sent", r.Method, r.URL)
 	}))

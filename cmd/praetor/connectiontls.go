@@ -23,12 +23,12 @@ type tlsFiles struct {
 	cert, key      string // of this program
 	name           string // in the certificate of the agent
 
-	asked *atomic.Bool // the agent has asked for a certificate
+	certRequested *atomic.Bool // the agent has asked for a certificate
 }
 
 // register declares the options. Help does not list them with each command.
 func (f *tlsFiles) register(fs *flag.FlagSet) {
-	f.asked = new(atomic.Bool)
+	f.certRequested = new(atomic.Bool)
 	fs.StringVar(&f.caFile, "ca-file", "", "")
 	fs.StringVar(&f.caPath, "ca-path", "", "")
 	fs.StringVar(&f.cert, "client-cert", "", "")
@@ -40,14 +40,14 @@ func (f *tlsFiles) register(fs *flag.FlagSet) {
 // replaces an option that is given, even an empty one.
 func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 	caFile, caPath, cert, key := f.caFile, f.caPath, f.cert, f.key
-	caGiven := isGiven(fs, "ca-file") || isGiven(fs, "ca-path")
-	if !caGiven {
+	caFlagSet := isFlagSet(fs, "ca-file") || isFlagSet(fs, "ca-path")
+	if !caFlagSet {
 		caFile, caPath = os.Getenv("CONSUL_CACERT"), os.Getenv("CONSUL_CAPATH")
 	}
-	if !isGiven(fs, "client-cert") {
+	if !isFlagSet(fs, "client-cert") {
 		cert = os.Getenv("CONSUL_CLIENT_CERT")
 	}
-	if !isGiven(fs, "client-key") {
+	if !isFlagSet(fs, "client-key") {
 		key = os.Getenv("CONSUL_CLIENT_KEY")
 	}
 	c := &tls.Config{ServerName: cmp.Or(f.name, os.Getenv("CONSUL_TLS_SERVER_NAME"))}
@@ -55,12 +55,12 @@ func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 		c.InsecureSkipVerify = !verify
 	}
 	switch {
-	case caFile+caPath+cert+key+c.ServerName == "" && !caGiven && !c.InsecureSkipVerify:
+	case caFile+caPath+cert+key+c.ServerName == "" && !caFlagSet && !c.InsecureSkipVerify:
 		return nil, nil
 	case (cert == "") != (key == ""):
 		return nil, errors.New("-client-cert and -client-key: give both or neither")
 	}
-	if caGiven || caFile+caPath != "" { // an empty option trusts no CA, rather than all of the system
+	if caFlagSet || caFile+caPath != "" { // an empty option trusts no CA, rather than all of the system
 		cas, err := pki.ReadCAs(caFile, caPath)
 		if err != nil {
 			return nil, fmt.Errorf("certificates to trust: %w", err)
@@ -75,7 +75,7 @@ func (f *tlsFiles) config(fs *flag.FlagSet) (*tls.Config, error) {
 		c.Certificates = []tls.Certificate{*pair}
 	}
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		f.asked.Store(true)
+		f.certRequested.Store(true)
 		if c.Certificates == nil {
 			return &tls.Certificate{}, nil
 		}
@@ -96,7 +96,7 @@ func (f *tlsFiles) advice(err error) string {
 		return "Give one of the certificate's names with -tls-server-name, or add this one to it"
 	case errors.As(err, new(x509.CertificateInvalidError)):
 		return "The agent needs a new certificate"
-	case f.asked != nil && f.asked.Load(), strings.Contains(err.Error(), "tls: certificate required"):
+	case f.certRequested != nil && f.certRequested.Load(), strings.Contains(err.Error(), "tls: certificate required"):
 		// With TLS 1.3 the refusal comes after the handshake, often as a broken connection.
 		return "The agent demands a certificate from its CA: check -client-cert and -client-key"
 	}

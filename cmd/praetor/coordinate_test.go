@@ -15,13 +15,13 @@ import (
 // leaves, its coordinate is deleted.
 func TestRoundTripsAreEstimated(t *testing.T) {
 	t.Parallel()
-	servers := cluster(t, 3)
+	servers := startCluster(t, 3)
 	file := filepath.Join(t.TempDir(), "blind.json")
 	if err := os.WriteFile(file, []byte(`{"disable_coordinates": true}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	client := clientOf(t, servers[0].ip).ready()
-	blind := clientOf(t, servers[0].ip, "-node=blind", "-config-file="+file).ready()
+	client := startClient(t, servers[0].ip).ready()
+	noCoords := startClient(t, servers[0].ip, "-node=blind", "-config-file="+file).ready()
 	var list []api.Coordinate
 	eventually(t, func() string {
 		list = get[[]api.Coordinate](client, "/v1/coordinate/nodes")
@@ -38,9 +38,9 @@ func TestRoundTripsAreEstimated(t *testing.T) {
 			t.Errorf("%s has measured nothing: %+v", c.Node, c.Coord)
 		}
 	}
-	form := regexp.MustCompile(`^Estimated s1 <-> client rtt: \d+\.\d{3} ms \(using LAN coordinates\)\n$`)
+	wantOutput := regexp.MustCompile(`^Estimated s1 <-> client rtt: \d+\.\d{3} ms \(using LAN coordinates\)\n$`)
 	for _, args := range [][]string{{"s1", "client"}, {"s1"}} {
-		if out, errs, code := cli(t, append([]string{"rtt", "-http-addr=" + client.ip + ":8500"}, args...)...); code != 0 || !form.MatchString(out) {
+		if out, errs, code := cli(t, append([]string{"rtt", "-http-addr=" + client.ip + ":8500"}, args...)...); code != 0 || !wantOutput.MatchString(out) {
 			t.Errorf("rtt %v: exit %d: %s%s", args, code, out, errs)
 		}
 	}
@@ -61,11 +61,11 @@ func TestRoundTripsAreEstimated(t *testing.T) {
 		}
 		return ""
 	})
-	blind.kill()
+	noCoords.kill()
 	client.signal(2)
-	client.exit()
+	client.wait()
 	eventually(t, func() string {
-		if a := servers[1].must(200, "GET", "/v1/coordinate/nodes", ""); strings.Contains(a.body, `"client"`) {
+		if a := servers[1].mustDo(200, "GET", "/v1/coordinate/nodes", ""); strings.Contains(a.body, `"client"`) {
 			return "the client has left, and is still at its place"
 		}
 		return ""

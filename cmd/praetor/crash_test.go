@@ -13,24 +13,24 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// cluster starts n servers that find each other through gossip.
-func cluster(t testing.TB, n int, more ...string) []*process {
+// startCluster starts n servers that find each other through gossip.
+func startCluster(t testing.TB, n int, extraArgs ...string) []*process {
 	t.Helper()
-	return clusterOf(t, "", n, more...)
+	return startClusterWithBinary(t, "", n, extraArgs...)
 }
 
-// clusterOf is cluster with another version of the program.
-func clusterOf(t testing.TB, program string, n int, more ...string) []*process {
+// startClusterWithBinary is cluster with another version of the program.
+func startClusterWithBinary(t testing.TB, program string, n int, extraArgs ...string) []*process {
 	t.Helper()
-	ips := ownAddrs(t, n)
+	ips := reserveAddrs(t, n)
 	ps := make([]*process, n)
 	if !electionsExpected(t) {
-		more = append([]string{slowElections}, more...)
+		extraArgs = append([]string{slowElections}, extraArgs...)
 	}
 	for i, ip := range ips {
 		args := []string{"-server", fmt.Sprintf("-bootstrap-expect=%d", n), "-node=" + fmt.Sprintf("s%d", i+1),
 			"-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ips[0], "-retry-join=" + ips[1]}
-		ps[i] = startProcess(t, &process{t: t, ip: ip, program: program, args: append(args, more...)})
+		ps[i] = startProcess(t, &process{t: t, ip: ip, program: program, args: append(args, extraArgs...)})
 	}
 	for _, p := range ps {
 		p.ready()
@@ -38,8 +38,8 @@ func clusterOf(t testing.TB, program string, n int, more ...string) []*process {
 	return ps
 }
 
-// leaderOf returns the process of the leader.
-func leaderOf(t testing.TB, ps []*process) *process {
+// awaitLeader returns the process of the leader.
+func awaitLeader(t testing.TB, ps []*process) *process {
 	t.Helper()
 	var leader *process
 	eventually(t, func() string {
@@ -61,8 +61,8 @@ func leaderOf(t testing.TB, ps []*process) *process {
 }
 
 // except returns the processes without one of them.
-func except(ps []*process, without *process) []*process {
-	return slices.DeleteFunc(slices.Clone(ps), func(p *process) bool { return p == without })
+func except(ps []*process, excluded *process) []*process {
+	return slices.DeleteFunc(slices.Clone(ps), func(p *process) bool { return p == excluded })
 }
 
 // writer writes keys one after the other, to any server that accepts them, and
@@ -87,7 +87,7 @@ func startWriter(ps []*process) *writer {
 
 func (w *writer) run() {
 	defer w.done.Done()
-	at := 0
+	target := 0
 	pace := time.NewTicker(testdepth.Pick(0, 20*time.Millisecond, 2*time.Millisecond)) // leaves CPU for other tests
 	defer pace.Stop()
 	for {
@@ -96,9 +96,9 @@ func (w *writer) run() {
 			return
 		case <-pace.C:
 		}
-		a, err := w.ps[at].do("PUT", fmt.Sprintf("/v1/kv/w/%06d", w.next), fmt.Sprint(w.next))
+		a, err := w.ps[target].do("PUT", fmt.Sprintf("/v1/kv/w/%06d", w.next), fmt.Sprint(w.next))
 		if err != nil || a.status != 200 {
-			at = (at + 1) % len(w.ps)
+			target = (target + 1) % len(w.ps)
 			continue // the write may have succeeded or not: repeat it
 		}
 		w.mu.Lock()
@@ -111,16 +111,16 @@ func (w *writer) run() {
 }
 
 // gap returns the time from at to the next acknowledged write.
-func (w *writer) gap(t testing.TB, at time.Time) (gap time.Duration) {
+func (w *writer) gap(t testing.TB, since time.Time) (gap time.Duration) {
 	t.Helper()
 	eventually(t, func() string {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		i, _ := slices.BinarySearchFunc(w.times, at, time.Time.Compare)
+		i, _ := slices.BinarySearchFunc(w.times, since, time.Time.Compare)
 		if i == len(w.times) {
 			return "no write is accepted"
 		}
-		gap = w.times[i].Sub(at)
+		gap = w.times[i].Sub(since)
 		return ""
 	})
 	return gap
@@ -155,20 +155,20 @@ func median(ds []time.Duration) time.Duration {
 // rounds returns how often to repeat a fault, by test depth.
 func rounds(normal, full int) int { return testdepth.Pick(normal, normal, full) }
 
-// TestLeaderKilledTwentyTimes kills the leader with -9 and restarts it, again
+// TestLeaderKilledRepeatedly kills the leader with -9 and restarts it, again
 // and again, while a client writes. No acknowledged write may be lost.
-func TestLeaderKilledTwentyTimes(t *testing.T) {
+func TestLeaderKilledRepeatedly(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills the leader")
-	ps := cluster(t, 3)
+	ps := startCluster(t, 3)
 	w := startWriter(ps)
 	var gaps []time.Duration
 	for range rounds(2, 20) {
-		w.more(t, 20)
-		leader := leaderOf(t, ps)
-		at := time.Now()
+		w.awaitWrites(t, 20)
+		leader := awaitLeader(t, ps)
+		killed := time.Now()
 		leader.kill()
-		gaps = append(gaps, w.gap(t, at))
+		gaps = append(gaps, w.gap(t, killed))
 		leader.run()
 		leader.ready()
 	}
@@ -180,60 +180,60 @@ func TestLeaderKilledTwentyTimes(t *testing.T) {
 func TestAllServersKilledAtOnce(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills every server")
-	ps := cluster(t, 3)
+	ps := startCluster(t, 3)
 	w := startWriter(ps)
 	var gaps []time.Duration
 	for range rounds(1, 5) {
-		w.more(t, 20)
+		w.awaitWrites(t, 20)
 		for _, p := range ps {
 			p.signal(9)
 		}
 		for _, p := range ps {
 			p.kill()
 		}
-		at := time.Now()
+		restarted := time.Now()
 		for _, p := range ps {
 			p.run()
 		}
-		gaps = append(gaps, w.gap(t, at))
+		gaps = append(gaps, w.gap(t, restarted))
 	}
 	w.verify(t)
 	t.Logf("gap from restart to the next accepted write, %d times: median %v", len(gaps), median(gaps))
 }
 
-// TestFollowerAwayForManyWritesCatchesUp keeps a follower down for so many
+// TestFollowerCatchesUpFromSnapshot keeps a follower down for so many
 // writes that it needs a snapshot.
-func TestFollowerAwayForManyWritesCatchesUp(t *testing.T) {
+func TestFollowerCatchesUpFromSnapshot(t *testing.T) {
 	t.Parallel()
 	writes, limits := 300, "-hcl=raft_snapshot_threshold = 200, raft_trailing_logs = 10"
 	if testdepth.Full() {
 		writes, limits = 20_000, "-hcl=raft_snapshot_threshold = 16384" // the default
 	}
-	ps := cluster(t, 3, limits, `-hcl=raft_snapshot_interval = "1ms"`)
-	leader := leaderOf(t, ps)
-	away := except(ps, leader)[0]
-	away.kill()
+	ps := startCluster(t, 3, limits, `-hcl=raft_snapshot_interval = "1ms"`)
+	leader := awaitLeader(t, ps)
+	follower := except(ps, leader)[0]
+	follower.kill()
 	// The leader keeps its log for a follower that it has heard from recently.
-	leader.lists("", api.MemberFailed, away.option("node"))
-	fill(t, leader, writes)
-	leader.says("compacts up to")
-	away.run()
-	at := time.Now()
+	leader.awaitMembers("", api.MemberFailed, follower.flagValue("node"))
+	writeKeys(t, leader, writes)
+	leader.awaitOutput("compacts up to")
+	follower.run()
+	restarted := time.Now()
 	eventually(t, func() string {
-		a, err := away.do("GET", fmt.Sprintf("/v1/kv/fill/%06d?stale", writes-1), "")
+		a, err := follower.do("GET", fmt.Sprintf("/v1/kv/fill/%06d?stale", writes-1), "")
 		if err != nil || a.status != 200 {
 			return fmt.Sprint("not caught up: ", err, a.status)
 		}
 		return ""
 	})
-	away.says("restores snapshot")
-	t.Logf("caught up with %d writes %v after its start", writes, time.Since(at).Round(time.Millisecond))
+	follower.awaitOutput("restores snapshot")
+	t.Logf("caught up with %d writes %v after its start", writes, time.Since(restarted).Round(time.Millisecond))
 }
 
-// fill writes n keys over many connections.
-func fill(t *testing.T, p *process, n int) {
+// writeKeys writes n keys over many connections.
+func writeKeys(t *testing.T, p *process, n int) {
 	t.Helper()
-	client := pooled(64)
+	client := pooledClient(64)
 	var next atomic.Int64
 	var failed atomic.Pointer[string]
 	var wg sync.WaitGroup
@@ -260,19 +260,19 @@ func fill(t *testing.T, p *process, n int) {
 // The first server has the option to form a cluster alone, as in many
 // tutorials. After a power failure it has a new disk, and starts before the
 // other servers, which have the data. It must not form a new cluster.
-func TestFirstServerComesBackEmpty(t *testing.T) {
+func TestBootstrapServerRejoinsWithEmptyDisk(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills every server")
-	ips := ownAddrs(t, 3)
-	args := func(i int, dir string, more ...string) []string {
-		return append(more, "-server", "-node="+ips[i], "-bind="+ips[i], "-client="+ips[i], "-data-dir="+dir, "-retry-join="+ips[(i+1)%3], "-retry-interval=1s")
+	ips := reserveAddrs(t, 3)
+	args := func(i int, dir string, extraArgs ...string) []string {
+		return append(extraArgs, "-server", "-node="+ips[i], "-bind="+ips[i], "-client="+ips[i], "-data-dir="+dir, "-retry-join="+ips[(i+1)%3], "-retry-interval=1s")
 	}
 	ps := []*process{start(t, ips[0], args(0, t.TempDir(), "-bootstrap-expect=1")...)}
 	for i := 1; i < 3; i++ {
 		ps = append(ps, start(t, ips[i], args(i, t.TempDir())...))
 	}
-	becomes(t, ps[0].ready(), ips...)
-	ps[0].must(200, "PUT", "/v1/kv/colour", "red")
+	awaitVoters(t, ps[0].ready(), ips...)
+	ps[0].mustDo(200, "PUT", "/v1/kv/colour", "red")
 	for _, p := range ps {
 		p.kill()
 	}
@@ -285,7 +285,7 @@ func TestFirstServerComesBackEmpty(t *testing.T) {
 	})
 	ps[1].run()
 	ps[2].run()
-	if got := ps[0].ready().must(200, "GET", "/v1/kv/colour?raw", "").body; got != "red" {
+	if got := ps[0].ready().mustDo(200, "GET", "/v1/kv/colour?raw", "").body; got != "red" {
 		t.Errorf("the key is %q", got)
 	}
 }

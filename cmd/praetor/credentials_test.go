@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-func TestAnEmptyCredentialNeverFallsBack(t *testing.T) {
+func TestEmptyCredentialNeverFallsBack(t *testing.T) {
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, `["sent <%s>"]`, r.Header.Get("X-Consul-Token"))
 		if r.Method != http.MethodGet {
@@ -49,7 +49,7 @@ func TestAnEmptyCredentialNeverFallsBack(t *testing.T) {
 	}
 }
 
-func TestAVariableNeverReplacesATLSOption(t *testing.T) {
+func TestEnvironmentNeverOverridesTLSFlag(t *testing.T) {
 	for _, name := range []string{"CONSUL_CACERT", "CONSUL_CLIENT_CERT", "CONSUL_CLIENT_KEY"} {
 		t.Setenv(name, filepath.Join(t.TempDir(), "never-read"))
 	}
@@ -62,7 +62,7 @@ func TestAVariableNeverReplacesATLSOption(t *testing.T) {
 	}
 }
 
-func TestACertificateThatCoversAServerNameWarns(t *testing.T) {
+func TestCertCreateWarnsAboutServerName(t *testing.T) {
 	d := newCA(t)
 	for name, want := range map[string]bool{"*.dc1.consul": true, "Server.dc2.consul": true, "*.service.dc1.example": false, "web.dc1.consul": false} {
 		if out := d.expect(0, "Saved", "tls cert create -client -additional-dnsname="+name); strings.Contains(out, "act as a server") != want {
@@ -71,8 +71,8 @@ func TestACertificateThatCoversAServerNameWarns(t *testing.T) {
 	}
 }
 
-func TestADeniedWatchIsLogged(t *testing.T) {
+func TestDeniedWatchIsLogged(t *testing.T) {
 	d := newCA(t)
 	d.write("watch.hcl", `acl { enabled = true, default_policy = "deny" }`, `watches = [{ type = "key", key = "a", args = ["true"] }]`)
-	alone(t, "-config-file="+d.path("watch.hcl")).hasLogged("a watch is denied")
+	startSingleServer(t, "-config-file="+d.path("watch.hcl")).awaitLog("a watch is denied")
 }

@@ -5,19 +5,19 @@ import (
 	"testing"
 )
 
-// quickWAN shortens the timing of gossip between datacenters.
-const quickWAN = `-hcl=gossip_wan { probe_interval = "200ms" probe_timeout = "100ms" gossip_interval = "50ms" suspicion_mult = 2 }`
+// fastWANGossip shortens the timing of gossip between datacenters.
+const fastWANGossip = `-hcl=gossip_wan { probe_interval = "200ms" probe_timeout = "100ms" gossip_interval = "50ms" suspicion_mult = 2 }`
 
 // Two datacenters meet, part and meet again. Then one of them is gone for good.
-func TestDatacentersMeetPartAndAreForgotten(t *testing.T) {
+func TestDatacenterJoinLeaveAndForceLeave(t *testing.T) {
 	t.Parallel()
-	ips := ownAddrs(t, 3)
-	args := func(i int, more ...string) []string {
-		return append([]string{"-server", "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir(), quickWAN}, more...)
+	ips := reserveAddrs(t, 3)
+	args := func(i int, extraArgs ...string) []string {
+		return append([]string{"-server", "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir(), fastWANGossip}, extraArgs...)
 	}
 	start(t, ips[0], args(0, "-bootstrap", "-node=s1")...)
 	start(t, ips[1], args(1, "-retry-join="+ips[0], "-node=s2")...)
-	far := start(t, ips[2], args(2, "-bootstrap", "-node=s4", "-datacenter=dc2", "-retry-join-wan="+ips[0])...)
+	remote := start(t, ips[2], args(2, "-bootstrap", "-node=s4", "-datacenter=dc2", "-retry-join-wan="+ips[0])...)
 	env := []string{"CONSUL_HTTP_ADDR=" + ips[1] + ":8500"}
 	run := func(args ...string) string {
 		stdout, stderr, code := cliWithEnv(t, env, args...)
@@ -37,7 +37,7 @@ func TestDatacentersMeetPartAndAreForgotten(t *testing.T) {
 	}
 	expect("dc1\ndc2\n", "catalog", "datacenters")
 	eventually(t, func() string {
-		if got := far.must(200, "GET", "/v1/operator/usage?global", "").body; strings.Count(got, `"Nodes"`) != 2 {
+		if got := remote.mustDo(200, "GET", "/v1/operator/usage?global", "").body; strings.Count(got, `"Nodes"`) != 2 {
 			return "the usage of both datacenters: " + got
 		}
 		return ""
@@ -55,7 +55,7 @@ func TestDatacentersMeetPartAndAreForgotten(t *testing.T) {
 	expect("Successfully joined", "join", "-wan", ips[2])
 	expect("s4.dc2", "members", "-wan", "-status=alive")
 
-	far.kill()
+	remote.kill()
 	expect("s4.dc2", "members", "-wan", "-status=failed")
 	if got := run("force-leave", "-prune", "-datacenter=dc2"); got != "Forced s4.dc2 to leave\n" {
 		t.Errorf("force-leave of a datacenter: %s", got)

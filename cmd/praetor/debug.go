@@ -68,8 +68,8 @@ type debugOptions struct {
 }
 
 const (
-	debugTime     = "2006-01-02T15-04-05Z" // in names of files, which have no colons on Windows
-	debugPatience = time.Minute            // for answers that are due at the end of the recording
+	debugTimeFormat   = "2006-01-02T15-04-05Z" // in names of files, which have no colons on Windows
+	debugExtraTimeout = time.Minute            // for answers that are due at the end of the recording
 )
 
 func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
@@ -81,7 +81,7 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, o.duration+debugPatience)
+	ctx, cancel := context.WithTimeout(ctx, o.duration+debugExtraTimeout)
 	defer cancel()
 	self, err := c.client.Agent.Self(ctx)
 	if err != nil {
@@ -90,7 +90,7 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 	if o.parts == nil {
 		o.parts = slices.Clone(debugParts)
 	}
-	dir := filepath.Clean(cmp.Or(strings.TrimSuffix(o.output, ".tar.gz"), "praetor-debug-"+time.Now().UTC().Format(debugTime)))
+	dir := filepath.Clean(cmp.Or(strings.TrimSuffix(o.output, ".tar.gz"), "praetor-debug-"+time.Now().UTC().Format(debugTimeFormat)))
 	if _, err := os.Lstat(dir + ".tar.gz"); err == nil && o.archive {
 		return fmt.Errorf("%s.tar.gz exists: give another -output", dir)
 	}
@@ -98,9 +98,9 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 		return fmt.Errorf("%w: give another -output", err)
 	}
 	r := &recording{debugOptions: o, agent: c.client.Agent, dir: dir}
-	if r.wants("pprof") && self.DebugConfig["EnableDebug"] != true {
+	if r.includes("pprof") && self.DebugConfig["EnableDebug"] != true {
 		r.parts = slices.DeleteFunc(r.parts, func(p string) bool { return p == "pprof" })
-		r.note("pprof", errors.New("the agent does not have enable_debug"))
+		r.recordError("pprof", errors.New("the agent does not have enable_debug"))
 	}
 	fmt.Fprintf(c.stdout, "Recording %s for %v: %s\n", self.Config.NodeName, o.duration, strings.Join(r.parts, ", "))
 	r.run(ctx)
@@ -112,7 +112,7 @@ func recordAgent(ctx context.Context, c *invocation, o debugOptions) error {
 		fmt.Fprintln(c.stderr, "Warning: not recorded: "+m)
 	}
 	if o.archive {
-		if err := packFolder(dir); err != nil {
+		if err := archiveDir(dir); err != nil {
 			return fmt.Errorf("%w; the files are in %s", err, dir)
 		}
 		dir += ".tar.gz"
@@ -132,18 +132,18 @@ type recording struct {
 	missing []string // files, each with its error
 }
 
-func (r *recording) wants(part string) bool { return slices.Contains(r.parts, part) }
+func (r *recording) includes(part string) bool { return slices.Contains(r.parts, part) }
 
 func (r *recording) run(ctx context.Context) {
-	if r.wants("agent") {
+	if r.includes("agent") {
 		self, err := r.agent.Self(ctx)
 		r.saveJSON("agent.json", self, err)
 	}
-	if r.wants("host") {
+	if r.includes("host") {
 		host, err := r.agent.Host(ctx)
 		r.saveJSON("host.json", host, err)
 	}
-	if r.wants("members") {
+	if r.includes("members") {
 		for file, wan := range map[string]bool{"members.json": false, "members-wan.json": true} {
 			members, err := r.agent.Members(ctx, wan, "")
 			r.saveJSON(file, members, err)
@@ -151,17 +151,17 @@ func (r *recording) run(ctx context.Context) {
 	}
 	period, cancel := context.WithTimeout(ctx, r.duration)
 	defer cancel()
-	var all sync.WaitGroup
-	defer all.Wait()
-	if r.wants("logs") {
-		all.Go(func() { r.note("agent.log", r.followLog(period)) })
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	if r.includes("logs") {
+		wg.Go(func() { r.recordError("agent.log", r.followLog(period)) })
 	}
-	if r.wants("pprof") {
-		all.Go(func() { r.profile(ctx, "profile.prof", "profile", r.duration) })
-		all.Go(func() { r.profile(ctx, "trace.out", "trace", min(r.duration, r.interval)) }) // a trace grows fast
+	if r.includes("pprof") {
+		wg.Go(func() { r.profile(ctx, "profile.prof", "profile", r.duration) })
+		wg.Go(func() { r.profile(ctx, "trace.out", "trace", min(r.duration, r.interval)) }) // a trace grows fast
 	}
-	for r.wants("metrics") || r.wants("pprof") {
-		r.sample(ctx, time.Now().UTC().Format(debugTime))
+	for r.includes("metrics") || r.includes("pprof") {
+		r.sample(ctx, time.Now().UTC().Format(debugTimeFormat))
 		select {
 		case <-time.After(r.interval):
 		case <-period.Done():
@@ -171,14 +171,14 @@ func (r *recording) run(ctx context.Context) {
 }
 
 // sample records the present moment in a folder of its own.
-func (r *recording) sample(ctx context.Context, folder string) {
-	if r.wants("metrics") {
+func (r *recording) sample(ctx context.Context, subdir string) {
+	if r.includes("metrics") {
 		m, err := r.agent.Metrics(ctx)
-		r.saveJSON(folder+"/metrics.json", m, err)
+		r.saveJSON(subdir+"/metrics.json", m, err)
 	}
-	if r.wants("pprof") {
-		r.profile(ctx, folder+"/heap.prof", "heap", 0)
-		r.profile(ctx, folder+"/goroutine.prof", "goroutine", 0)
+	if r.includes("pprof") {
+		r.profile(ctx, subdir+"/heap.prof", "heap", 0)
+		r.profile(ctx, subdir+"/goroutine.prof", "goroutine", 0)
 	}
 }
 
@@ -200,8 +200,8 @@ func (r *recording) profile(ctx context.Context, file, name string, d time.Durat
 }
 
 func (r *recording) saveJSON(file string, v any, err error) {
-	b, wrong := json.MarshalIndent(v, "", "\t")
-	r.save(file, b, cmp.Or(err, wrong))
+	b, marshalErr := json.MarshalIndent(v, "", "\t")
+	r.save(file, b, cmp.Or(err, marshalErr))
 }
 
 // save writes an answer to a file, or notes the error that came in its place.
@@ -209,10 +209,10 @@ func (r *recording) save(file string, b []byte, err error) {
 	if path := filepath.Join(r.dir, file); err == nil {
 		err = cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, b, 0o600))
 	}
-	r.note(file, err)
+	r.recordError(file, err)
 }
 
-func (r *recording) note(file string, err error) {
+func (r *recording) recordError(file string, err error) {
 	if err != nil {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -220,8 +220,8 @@ func (r *recording) note(file string, err error) {
 	}
 }
 
-// packFolder replaces a folder by an archive of its files, DIR.tar.gz.
-func packFolder(dir string) error {
+// archiveDir replaces a folder by an archive of its files, DIR.tar.gz.
+func archiveDir(dir string) error {
 	f, err := os.OpenFile(dir+".tar.gz", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

@@ -58,13 +58,13 @@ func respelled(sample string, style int) string {
 	return strings.Join(parts, `"`)
 }
 
-func withFile(name string) *invocation {
+func invocationWithFile(name string) *invocation {
 	c := &invocation{args: []string{name}}
 	c.stderr = new(strings.Builder)
 	return c
 }
 
-func overHTTP(t *testing.T, body []byte) local.Service {
+func parseHTTPService(t *testing.T, body []byte) local.Service {
 	var d api.ServiceDefinition
 	if err := json.Unmarshal(body, &d); err != nil {
 		t.Fatalf("%s: %v", body, err)
@@ -76,7 +76,7 @@ func overHTTP(t *testing.T, body []byte) local.Service {
 	return s
 }
 
-func TestFilesCommandAndHTTPReadEveryFieldAlike(t *testing.T) {
+func TestDefinitionsParseIdenticallyFromFileCLIAndHTTP(t *testing.T) {
 	samples := append([]string{}, serviceSamples...)
 	for _, c := range checkSamples {
 		samples = append(samples, `"@check": {`+c+`}`)
@@ -84,7 +84,7 @@ func TestFilesCommandAndHTTPReadEveryFieldAlike(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "web.json")
 	for _, sample := range samples {
 		sample = `{"@name": "web", ` + sample + `}`
-		want := overHTTP(t, []byte(respelled(sample, 0)))
+		want := parseHTTPService(t, []byte(respelled(sample, 0)))
 		for style := range 3 {
 			body := respelled(sample, style)
 			if err := os.WriteFile(file, []byte(`{"service": `+body+`}`), 0o600); err != nil {
@@ -94,49 +94,49 @@ func TestFilesCommandAndHTTPReadEveryFieldAlike(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			read, err := definitions(withFile(file), api.ServiceDefinition{}, "name", "")
+			read, err := readDefinitions(invocationWithFile(file), api.ServiceDefinition{}, "name", "")
 			if err != nil {
 				t.Fatal(err)
 			}
 			sent, _ := json.Marshal(read[0])
-			for way, got := range map[string]local.Service{"file": cfg.Definitions.Services[0], "command": overHTTP(t, sent), "HTTP": overHTTP(t, []byte(body))} {
+			for source, got := range map[string]local.Service{"file": cfg.Definitions.Services[0], "command": parseHTTPService(t, sent), "HTTP": parseHTTPService(t, []byte(body))} {
 				if diff := cmp.Diff(want, got); diff != "" {
-					t.Errorf("%s: %s: -want +got\n%s", way, body, diff)
+					t.Errorf("%s: %s: -want +got\n%s", source, body, diff)
 				}
 			}
 		}
 	}
 }
 
-func TestEveryFieldOfADefinitionHasASampleAndAKey(t *testing.T) {
+func TestEveryDefinitionFieldHasSampleAndConfigKey(t *testing.T) {
 	fold := func(s string) string { return strings.ToLower(strings.ReplaceAll(s, "_", "")) }
 	samples := map[string]string{"service": fold(fmt.Sprint(serviceSamples, `"@name"`)), "check": fold(fmt.Sprint(checkSamples))}
 	listed := map[string]bool{}
 	for _, k := range config.Keys() {
 		if path := strings.Split(fold(k.Name), "."); len(path) > 1 && samples[path[0]] != "" {
 			listed[path[0]+"."+path[1]] = true
-			if k.Vain == "" && path[1] != "token" && !strings.Contains(samples[path[0]], `"@`+path[1]+`"`) {
+			if k.IgnoredBecause == "" && path[1] != "token" && !strings.Contains(samples[path[0]], `"@`+path[1]+`"`) {
 				t.Errorf("%s has no sample", k.Name)
 			}
 		}
 	}
-	for of, def := range map[string]any{"service": api.ServiceDefinition{}, "check": api.CheckDefinition{}} {
+	for kind, def := range map[string]any{"service": api.ServiceDefinition{}, "check": api.CheckDefinition{}} {
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(def)) {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			if name == "" {
 				name = f.Name
 			}
-			if !f.Anonymous && !listed[of+"."+fold(name)] {
-				t.Errorf("the field %s of a %s is not among the keys of files", name, of)
+			if !f.Anonymous && !listed[kind+"."+fold(name)] {
+				t.Errorf("the field %s of a %s is not among the keys of files", name, kind)
 			}
 		}
 	}
 }
 
-func TestAnUnusableDefinitionIsCriticalAndReplacesNoWorkingOne(t *testing.T) {
+func TestInvalidDefinitionIsCriticalAndDoesNotReplaceValidOne(t *testing.T) {
 	const (
-		web    = `service { name = "web" check { ttl = "1m" status = "passing" } } `
-		beside = `service { name = "web" } check { service_id = "web" `
+		web           = `service { name = "web" check { ttl = "1m" status = "passing" } } `
+		topLevelCheck = `service { name = "web" } check { service_id = "web" `
 	)
 	for _, test := range []struct{ good, bad string }{
 		{web, `service { name = "web" check { http = "localhost/health" interval = "1s" } }`},
@@ -144,10 +144,10 @@ func TestAnUnusableDefinitionIsCriticalAndReplacesNoWorkingOne(t *testing.T) {
 		{web, `service { name = "web" check { os_service = "nginx" ttl = "1m" } }`},
 		{web, `service { name = "web" address = "0.0.0.0" }`},
 		{web, `service { id = "web" port = 99999 }`},
-		{beside + `id = "c" ttl = "1m" status = "passing" }`, beside + `id = "c" tcp = "a" interval = "1s" status = "passing" }`},
+		{topLevelCheck + `id = "c" ttl = "1m" status = "passing" }`, topLevelCheck + `id = "c" tcp = "a" interval = "1s" status = "passing" }`},
 	} {
 		state := local.New(0, local.Config{})
-		load := func(text, want string, errors int) {
+		load := func(text, want string, wantErrs int) {
 			t.Helper()
 			cfg, _, err := config.Load([]string{"-dev", "-hcl", text}, config.OS())
 			if err != nil {
@@ -155,7 +155,7 @@ func TestAnUnusableDefinitionIsCriticalAndReplacesNoWorkingOne(t *testing.T) {
 			}
 			errs := state.Replace(0, cfg.Definitions.Services, cfg.Definitions.Checks)
 			checks := state.Checks()
-			if len(errs) != errors || len(state.Services()) != 1 || len(checks) != 1 || checks[0].Check.Status != want {
+			if len(errs) != wantErrs || len(state.Services()) != 1 || len(checks) != 1 || checks[0].Check.Status != want {
 				t.Fatalf("%s: errors %v and checks %+v, want one that is %s", text, errs, checks, want)
 			}
 			if want == "critical" && checks[0].Check.Output != errs[0].Error() {
@@ -171,24 +171,24 @@ func TestAnUnusableDefinitionIsCriticalAndReplacesNoWorkingOne(t *testing.T) {
 		if err := os.WriteFile(file, []byte(test.bad), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := validate(withFile(file), "", true); err == nil || !strings.Contains(err.Error(), "bad.hcl:1: ") {
+		if err := validate(invocationWithFile(file), "", true); err == nil || !strings.Contains(err.Error(), "bad.hcl:1: ") {
 			t.Errorf("validate %s: got %v, want an error with the line", test.bad, err)
 		}
 	}
 }
 
-func TestListsOfChecksThatAreAssignedTwiceAreJoined(t *testing.T) {
+func TestRepeatedCheckListsAreConcatenated(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "web.hcl")
 	if err := os.WriteFile(file, []byte(`service { name = "web" checks = [{ttl = "1s"}] checks = [{ttl = "2s"}] }`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	read, err := definitions(withFile(file), api.ServiceDefinition{}, "name", "")
+	read, err := readDefinitions(invocationWithFile(file), api.ServiceDefinition{}, "name", "")
 	if err != nil || len(read[0].Checks) != 2 {
 		t.Errorf("got %+v, %v; want two checks", read, err)
 	}
 }
 
-func TestWeightsAndBlocksOfAServiceInAFile(t *testing.T) {
+func TestServiceWeightsAndBlocksInFile(t *testing.T) {
 	for fields, want := range map[string]string{
 		`weights { passing = 5 }`:                         "{5 1} map[]",
 		`weights { warning = 0 }`:                         "{1 0} map[]",
@@ -220,7 +220,7 @@ func TestWeightsAndBlocksOfAServiceInAFile(t *testing.T) {
 // The expected statuses are those of Consul 1.7.3.
 func TestZeroAndNegativeValuesOverHTTP(t *testing.T) {
 	t.Parallel()
-	p := alone(t)
+	p := startSingleServer(t)
 	for fields, status := range map[string]int{
 		`"Weights": {"Passing": 0, "Warning": 1}`:                                   400,
 		`"Weights": {"Passing": 70000}`:                                             400,
@@ -228,6 +228,6 @@ func TestZeroAndNegativeValuesOverHTTP(t *testing.T) {
 		`"Check": {"TTL": "5s", "DeregisterCriticalServiceAfter": "-1s"}`:           200,
 		`"Check": {"TCP": "` + p.ip + `:8500", "Interval": "1s", "Timeout": "-1s"}`: 200,
 	} {
-		p.must(status, "PUT", "/v1/agent/service/register", `{"Name": "web", `+fields+`}`)
+		p.mustDo(status, "PUT", "/v1/agent/service/register", `{"Name": "web", `+fields+`}`)
 	}
 }

@@ -20,19 +20,19 @@ func newKey(t *testing.T) string {
 	return strings.TrimSpace(out)
 }
 
-// members3 starts three servers with the arguments and waits until all of them
+// startThreeServers starts three servers with the arguments and waits until all of them
 // see three.
-func members3(t *testing.T, args ...string) []*process {
+func startThreeServers(t *testing.T, args ...string) []*process {
 	t.Helper()
-	ps := cluster(t, 3, args...)
+	ps := startCluster(t, 3, args...)
 	for _, p := range ps {
-		p.sees(3)
+		p.awaitMemberCount(3)
 	}
 	return ps
 }
 
-// sees waits until the agent sees exactly that many members, all of them alive.
-func (p *process) sees(n int) {
+// awaitMemberCount waits until the agent sees exactly that many members, all of them alive.
+func (p *process) awaitMemberCount(n int) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		ms := get[[]api.Member](p, "/v1/agent/members")
@@ -50,18 +50,18 @@ func (p *process) sees(n int) {
 
 // An agent with another key, or without a key, cannot join, and its log says
 // why.
-func TestStrangerCannotJoinAndIsToldWhy(t *testing.T) {
+func TestAgentWithWrongKeyCannotJoin(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
-	server := members3(t, "-encrypt="+key)[0]
+	server := startThreeServers(t, "-encrypt="+key)[0]
 	if !strings.Contains(server.out.String(), "Encrypted: true") {
 		t.Errorf("the banner does not say so:\n%s", server.out)
 	}
 	for name, args := range map[string][]string{"another-key": {"-encrypt=" + newKey(t)}, "no-key": nil} {
-		ip := ownAddrs(t, 1)[0]
+		ip := reserveAddrs(t, 1)[0]
 		p := start(t, ip, append([]string{"-node=" + name, "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(),
 			"-retry-join=" + server.ip, "-retry-interval=1s", "-retry-max=2"}, args...)...)
-		if code := p.exit(); code != exitFailed {
+		if code := p.wait(); code != exitFailed {
 			t.Errorf("%s: exit code %d", name, code)
 		}
 		if !strings.Contains(p.out.String(), "another -encrypt key or another version") {
@@ -73,7 +73,7 @@ func TestStrangerCannotJoinAndIsToldWhy(t *testing.T) {
 			t.Errorf("the server's log has no %q:\n%s", want, server.out)
 		}
 	}
-	server.sees(3)
+	server.awaitMemberCount(3)
 	if strings.Contains(server.out.String(), key) {
 		t.Error("the key is in the server's log")
 	}
@@ -84,8 +84,8 @@ func TestStrangerCannotJoinAndIsToldWhy(t *testing.T) {
 func TestOnlyTheOwnerCanReadTheStoredKey(t *testing.T) {
 	t.Parallel()
 	key := newKey(t)
-	ps := members3(t, "-encrypt="+key)
-	file := filepath.Join(ps[1].option("data-dir"), "serf", "local.keyring")
+	ps := startThreeServers(t, "-encrypt="+key)
+	file := filepath.Join(ps[1].flagValue("data-dir"), "serf", "local.keyring")
 	b, err := os.ReadFile(file)
 	info, _ := os.Stat(file)
 	if err != nil || string(b) != `["`+key+`"]` || info.Mode().Perm() != 0o600 {
@@ -100,7 +100,7 @@ func TestOnlyTheOwnerCanReadTheStoredKey(t *testing.T) {
 	ps[1].run()
 	ps[1].ready()
 	for _, p := range ps {
-		p.sees(3)
+		p.awaitMemberCount(3)
 	}
 }
 
@@ -110,14 +110,14 @@ func TestEncryptionCanBeTurnedOnInARunningCluster(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts each server in turn")
 	key := newKey(t)
-	ps := members3(t)
+	ps := startThreeServers(t)
 	for _, step := range []string{
 		`{"encrypt": %q, "encrypt_verify_incoming": false, "encrypt_verify_outgoing": false}`,
 		`{"encrypt": %q, "encrypt_verify_incoming": false, "encrypt_verify_outgoing": true}`,
 		`{"encrypt": %q}`,
 	} {
 		for _, p := range ps {
-			file := filepath.Join(p.option("data-dir"), "encrypt.json")
+			file := filepath.Join(p.flagValue("data-dir"), "encrypt.json")
 			if err := os.WriteFile(file, fmt.Appendf(nil, step, key), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -128,16 +128,16 @@ func TestEncryptionCanBeTurnedOnInARunningCluster(t *testing.T) {
 			p.run()
 			p.ready()
 			for _, other := range ps {
-				other.sees(3)
+				other.awaitMemberCount(3)
 			}
-			p.must(200, "PUT", "/v1/kv/a", step)
+			p.mustDo(200, "PUT", "/v1/kv/a", step)
 		}
 	}
 	for _, p := range ps {
 		if !strings.Contains(p.out.String(), "Encrypted: true") {
 			t.Errorf("%s is not encrypted at the end", p.ip)
 		}
-		p.takesPlainText(false)
+		p.awaitPlaintext(false)
 	}
 }
 
@@ -154,13 +154,13 @@ func (p *process) keyring(args ...string) (out string, code int) {
 func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 	t.Parallel()
 	old := newKey(t)
-	servers := members3(t, "-encrypt="+old)
-	ps := append(servers, clientOf(t, servers[0].ip, "-encrypt="+old).ready())
+	servers := startThreeServers(t, "-encrypt="+old)
+	ps := append(servers, startClient(t, servers[0].ip, "-encrypt="+old).ready())
 	for _, p := range ps {
-		p.sees(4)
+		p.awaitMemberCount(4)
 	}
 	for _, p := range servers {
-		p.lists("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1")
+		p.awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1")
 	}
 	for i := range 2 {
 		p, key := ps[(3+i)%4], newKey(t)
@@ -175,23 +175,23 @@ func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 		}
 		old = key
 	}
-	kept := func(p *process, file string) {
+	checkKeyFile := func(p *process, file string) {
 		t.Helper()
-		if b, err := os.ReadFile(filepath.Join(p.option("data-dir"), "serf", file)); string(b) != `["`+old+`"]` {
+		if b, err := os.ReadFile(filepath.Join(p.flagValue("data-dir"), "serf", file)); string(b) != `["`+old+`"]` {
 			t.Errorf("%s keeps %q in %s, %v", p.ip, b, file, err)
 		}
 	}
 	for i, p := range ps {
-		if kept(p, "local.keyring"); i < 3 {
-			kept(p, "remote.keyring")
+		if checkKeyFile(p, "local.keyring"); i < 3 {
+			checkKeyFile(p, "remote.keyring")
 		}
 	}
 	ps[2].kill()
 	ps[2].run()
 	ps[2].ready()
 	for _, p := range ps {
-		p.sees(4)
-		p.writes("/v1/kv/a")
+		p.awaitMemberCount(4)
+		p.awaitWrite("/v1/kv/a")
 		if strings.Contains(p.out.String(), "dropped") {
 			t.Errorf("%s dropped gossip:\n%s", p.ip, p.out)
 		}
@@ -200,38 +200,38 @@ func TestKeysAreRotatedWhileTheClusterRuns(t *testing.T) {
 
 // Nobody can remove the primary key, or use a key that some members do not
 // have. After a refusal nothing has changed.
-func TestDangerousChangeOfKeysIsRefused(t *testing.T) {
+func TestUnsafeKeyChangeIsRejected(t *testing.T) {
 	t.Parallel()
 	old, key := newKey(t), newKey(t)
-	ps := members3(t, "-encrypt="+old)
-	refused := func(p *process, step string, whys ...string) {
+	ps := startThreeServers(t, "-encrypt="+old)
+	checkRejected := func(p *process, step string, reasons ...string) {
 		t.Helper()
 		out, code := p.keyring(step)
-		for _, why := range append(whys, "nothing was changed") {
-			if code != 1 || !strings.Contains(out, why) {
-				t.Errorf("%.10s: exit %d, no %q in %s", step, code, why, out)
+		for _, reason := range append(reasons, "nothing was changed") {
+			if code != 1 || !strings.Contains(out, reason) {
+				t.Errorf("%.10s: exit %d, no %q in %s", step, code, reason, out)
 			}
 		}
 		if strings.Contains(out, step[strings.Index(step, "=")+1:]) {
 			t.Errorf("the key is in the error: %s", out)
 		}
 	}
-	refused(ps[0], "-remove="+old, "3/3 nodes", "s2: it is the primary key")
-	refused(ps[0], "-use="+key, "3/3 nodes", "s3: the key is not installed")
+	checkRejected(ps[0], "-remove="+old, "3/3 nodes", "s2: it is the primary key")
+	checkRejected(ps[0], "-use="+key, "3/3 nodes", "s3: the key is not installed")
 
 	// A member that has the old keyring, because it was away.
 	if out, code := ps[0].keyring("-install=" + key); code != 0 {
 		t.Fatal(out)
 	}
 	ps[2].kill()
-	file := filepath.Join(ps[2].option("data-dir"), "serf", "local.keyring")
+	file := filepath.Join(ps[2].flagValue("data-dir"), "serf", "local.keyring")
 	if err := os.WriteFile(file, fmt.Appendf(nil, "[%q]", old), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	ps[2].run()
-	ps[2].ready().sees(3)
-	ps[0].sees(3)
-	refused(ps[1], "-use="+key, "1/3 nodes", "s3: the key is not installed")
+	ps[2].ready().awaitMemberCount(3)
+	ps[0].awaitMemberCount(3)
+	checkRejected(ps[1], "-use="+key, "1/3 nodes", "s3: the key is not installed")
 	for _, step := range []string{"-install=" + key, "-use=" + key, "-remove=" + old} {
 		if out, code := ps[1].keyring(step); code != 0 {
 			t.Fatalf("%.10s: %s", step, out)
@@ -241,21 +241,21 @@ func TestDangerousChangeOfKeysIsRefused(t *testing.T) {
 
 // A server that missed a change of keys can come back with the new key in its
 // configuration, although its keyring file has only the old one.
-func TestServerThatMissedAChangeOfKeysComesBack(t *testing.T) {
+func TestServerRejoinsAfterMissingKeyRotation(t *testing.T) {
 	t.Parallel()
 	old, key := newKey(t), newKey(t)
 	gossip := filepath.Join(t.TempDir(), "gossip.json")
 	if err := os.WriteFile(gossip, []byte(fastGossip), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	ps := members3(t, "-config-file="+gossip, quickWAN, "-encrypt="+old)
+	ps := startThreeServers(t, "-config-file="+gossip, fastWANGossip, "-encrypt="+old)
 	// A key change covers the WAN pool too, so both pools must agree on who is down.
-	allInWAN := func() { ps[0].lists("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1") }
+	allInWAN := func() { ps[0].awaitMembers("?wan=1", api.MemberAlive, "s1.dc1", "s2.dc1", "s3.dc1") }
 	allInWAN()
-	away := ps[2]
-	away.kill()
-	ps[0].lists("", api.MemberFailed, "s3")
-	ps[0].lists("?wan=1", api.MemberFailed, "s3.dc1")
+	offline := ps[2]
+	offline.kill()
+	ps[0].awaitMembers("", api.MemberFailed, "s3")
+	ps[0].awaitMembers("?wan=1", api.MemberFailed, "s3.dc1")
 	file := filepath.Join(t.TempDir(), "new.key")
 	if err := os.WriteFile(file, []byte(key+"\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -268,10 +268,10 @@ func TestServerThatMissedAChangeOfKeysComesBack(t *testing.T) {
 	if out, code := ps[0].keyring("-remove=" + old); code != 1 || !strings.Contains(out, "s3: failed, not reached") {
 		t.Fatalf("-remove: exit %d: %s", code, out)
 	}
-	away.args = append(away.args, "-encrypt="+key)
-	away.run()
+	offline.args = append(offline.args, "-encrypt="+key)
+	offline.run()
 	for _, p := range ps {
-		p.sees(3)
+		p.awaitMemberCount(3)
 	}
 	allInWAN()
 	if out, code := ps[0].keyring("-remove=" + old); code != 0 {
@@ -283,7 +283,7 @@ func TestServerThatMissedAChangeOfKeysComesBack(t *testing.T) {
 // accident.
 func TestNoKeyringWithoutEncryption(t *testing.T) {
 	t.Parallel()
-	ip := ownAddrs(t, 1)[0]
+	ip := reserveAddrs(t, 1)[0]
 	p := start(t, ip, "-dev", "-bind="+ip, "-client="+ip).ready()
 	for _, step := range []string{"-list", "-install=" + newKey(t)} {
 		if out, code := p.keyring(step); code != 1 || !strings.Contains(out, "gossip is not encrypted in this cluster") {

@@ -30,7 +30,7 @@ What an agent has received: curl localhost:8500/v1/event/list?name=deploy`,
 		fs.StringVar(&e.ServiceFilter, "service", "", "only where a service's name matches the `regexp`")
 		fs.StringVar(&e.TagFilter, "tag", "", "only where one of its tags matches the `regexp`;\nneeds -service")
 		return func(ctx context.Context, c *invocation) error {
-			if err := notEmpty(fs, "node", "service", "tag"); err != nil {
+			if err := rejectEmptyFlags(fs, "node", "service", "tag"); err != nil {
 				return err
 			}
 			return fireEvent(ctx, c, e)

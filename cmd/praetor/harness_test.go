@@ -33,8 +33,8 @@ import (
 // signals. Each agent is a process with its own loopback address and Consul's
 // usual ports.
 
-// binary is the program under test, built once.
-var binary = sync.OnceValues(func() (string, error) {
+// buildBinary is the program under test, built once.
+var buildBinary = sync.OnceValues(func() (string, error) {
 	dir, err := os.MkdirTemp("", "praetor-test-")
 	if err != nil {
 		return "", err
@@ -53,7 +53,7 @@ func TestMain(m *testing.M) {
 	flag.Set("test.parallel", fmt.Sprint(max(12, runtime.GOMAXPROCS(0))))
 	code := m.Run()
 	if built.Load() {
-		if path, err := binary(); err == nil {
+		if path, err := buildBinary(); err == nil {
 			os.RemoveAll(filepath.Dir(path))
 		}
 	}
@@ -62,20 +62,20 @@ func TestMain(m *testing.M) {
 
 var built atomic.Bool
 
-// program returns the path of the binary. It skips the test under -short.
-func program(t testing.TB) string {
+// binaryPath returns the path of the binary. It skips the test under -short.
+func binaryPath(t testing.TB) string {
 	t.Helper()
 	testdepth.SkipIfShort(t, "builds and runs the praetor binary")
 	built.Store(true)
-	path, err := binary()
+	path, err := buildBinary()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
-// ownAddrs returns n addresses that nobody else uses until the test ends.
-func ownAddrs(t testing.TB, n int) []string {
+// reserveAddrs returns n addresses that nobody else uses until the test ends.
+func reserveAddrs(t testing.TB, n int) []string {
 	t.Helper()
 	net := loopback.Net(t)
 	ips := make([]string, n)
@@ -139,10 +139,10 @@ func startProcess(t testing.TB, p *process) *process {
 func (p *process) run() {
 	p.t.Helper()
 	p.out = &output{}
-	line := slices.Concat(p.prefix, []string{cmp.Or(p.program, program(p.t)), "agent"}, p.args)
-	p.cmd = exec.Command(line[0], line[1:]...)
+	argv := slices.Concat(p.prefix, []string{cmp.Or(p.program, binaryPath(p.t)), "agent"}, p.args)
+	p.cmd = exec.Command(argv[0], argv[1:]...)
 	p.cmd.Stdout, p.cmd.Stderr = p.out, p.out
-	p.cmd.SysProcAttr = ownGroup()
+	p.cmd.SysProcAttr = processGroupAttr()
 	if err := p.cmd.Start(); err != nil {
 		p.t.Fatal(err)
 	}
@@ -150,8 +150,8 @@ func (p *process) run() {
 	go func(cmd *exec.Cmd, done chan struct{}) { cmd.Wait(); close(done) }(p.cmd, p.done)
 }
 
-// option returns the value of an option that the agent was started with, or "".
-func (p *process) option(name string) string {
+// flagValue returns the value of an option that the agent was started with, or "".
+func (p *process) flagValue(name string) string {
 	for _, a := range p.args {
 		if value, ok := strings.CutPrefix(a, "-"+name+"="); ok {
 			return value
@@ -168,52 +168,52 @@ func (p *process) kill() {
 	<-p.done
 }
 
-// hang is how long a test waits for something that must happen. It is not a
+// hangTimeout is how long a test waits for something that must happen. It is not a
 // test of speed: it only ends a test in which that never happens.
-const hang = 2 * time.Minute
+const hangTimeout = 2 * time.Minute
 
-// exit waits for the process to end and returns its exit code.
-func (p *process) exit() int {
+// wait waits for the process to end and returns its exit code.
+func (p *process) wait() int {
 	p.t.Helper()
 	select {
 	case <-p.done:
 		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(hang):
-		p.t.Fatalf("agent %v has not ended after %v:\n%s", p.args, hang, p.out)
+	case <-time.After(hangTimeout):
+		p.t.Fatalf("agent %v has not ended after %v:\n%s", p.args, hangTimeout, p.out)
 		return -1
 	}
 }
 
 // httpClient sends requests to the agents. It does not reuse connections,
 // because an agent may have been killed meanwhile.
-var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: hang}
+var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: hangTimeout}
 
-// answer is an HTTP answer.
-type answer struct {
+// response is an HTTP answer.
+type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
 // do makes a request to the agent, such as do("PUT", "/v1/kv/a", "x").
-func (p *process) do(method, path, body string) (answer, error) {
-	return p.doWithin(hang, method, path, body)
+func (p *process) do(method, path, body string) (response, error) {
+	return p.doWithTimeout(hangTimeout, method, path, body)
 }
 
-func (p *process) doWithin(limit time.Duration, method, path, body string) (answer, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+func (p *process) doWithTimeout(timeout time.Duration, method, path, body string) (response, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+p.ip+":8500"+path, strings.NewReader(body))
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	resp, err := httpClient.Do(req)
 	if err != nil {
-		return answer{}, err
+		return response{}, err
 	}
 	defer resp.Body.Close()
 	b, err := io.ReadAll(resp.Body)
-	return answer{resp.StatusCode, resp.Header, string(b)}, err
+	return response{resp.StatusCode, resp.Header, string(b)}, err
 }
 
 // electionTests holds the names of the top-level tests that expect elections.
@@ -241,8 +241,8 @@ func leaderless(status int, body string) bool {
 	return status == 500 && (strings.Contains(body, state.ErrNoLeader.Error()) || strings.Contains(body, state.ErrLeadershipLost.Error()))
 }
 
-// must is do, but the request must succeed with the given status.
-func (p *process) must(status int, method, path, body string) (a answer) {
+// mustDo is do, but the request must succeed with the given status.
+func (p *process) mustDo(status int, method, path, body string) (a response) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		var err error
@@ -263,7 +263,7 @@ func (p *process) must(status int, method, path, body string) (a answer) {
 // get decodes the JSON answer of a GET.
 func get[T any](p *process, path string) (v T) {
 	p.t.Helper()
-	a := p.must(200, "GET", path, "")
+	a := p.mustDo(200, "GET", path, "")
 	if err := json.Unmarshal([]byte(a.body), &v); err != nil {
 		p.t.Fatalf("GET %s: %v in %s", path, err, a.body)
 	}
@@ -272,18 +272,18 @@ func get[T any](p *process, path string) (v T) {
 
 // eventually waits until ok returns "". If that never happens, it fails the
 // test with the last result of ok.
-func eventually(t testing.TB, ok func() (missing string)) {
+func eventually(t testing.TB, check func() (problem string)) {
 	t.Helper()
-	began, deadline := time.Now(), time.After(hang)
+	started, deadline := time.Now(), time.After(hangTimeout)
 	for {
-		missing := ok()
-		if missing == "" {
+		problem := check()
+		if problem == "" {
 			return
 		}
 		select {
-		case <-time.After(10*time.Millisecond + min(time.Since(began)/10, 250*time.Millisecond)): // back off to save CPU
+		case <-time.After(10*time.Millisecond + min(time.Since(started)/10, 250*time.Millisecond)): // back off to save CPU
 		case <-deadline:
-			t.Fatalf("after %v still: %s", hang, missing)
+			t.Fatalf("after %v still: %s", hangTimeout, problem)
 		}
 	}
 }
@@ -336,7 +336,7 @@ func cli(t testing.TB, args ...string) (stdout, stderr string, code int) {
 func cliWithEnv(t testing.TB, env []string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	var o, e bytes.Buffer
-	cmd := exec.Command(program(t), args...)
+	cmd := exec.Command(binaryPath(t), args...)
 	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdout, cmd.Stderr = &o, &e
 	err := cmd.Run()
@@ -346,9 +346,9 @@ func cliWithEnv(t testing.TB, env []string, args ...string) (stdout, stderr stri
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
-// pooled returns a client that keeps up to n connections to each agent.
-func pooled(conns int) *http.Client {
-	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: conns, MaxConnsPerHost: conns}, Timeout: hang}
+// pooledClient returns a client that keeps up to n connections to each agent.
+func pooledClient(conns int) *http.Client {
+	return &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: conns, MaxConnsPerHost: conns}, Timeout: hangTimeout}
 }
 
 // put writes a small value.

@@ -91,14 +91,14 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	asked := 0
-	for _, given := range []bool{k.list, k.primary, k.install != "", k.use != "", k.remove != ""} {
-		if given {
-			asked++
+	actions := 0
+	for _, isSet := range []bool{k.list, k.primary, k.install != "", k.use != "", k.remove != ""} {
+		if isSet {
+			actions++
 		}
 	}
 	switch {
-	case asked != 1:
+	case actions != 1:
 		return usageError("exactly one of -list, -list-primary, -install, -use and -remove is needed")
 	case k.local && !k.list && !k.primary:
 		return usageError("-local-only needs -list or -list-primary: keys are changed everywhere")
@@ -106,11 +106,11 @@ func (k *keyringOptions) run(ctx context.Context, c *invocation) error {
 	o := c.client.Operator
 	switch {
 	case k.install != "":
-		return change(ctx, c, "Installing new", o.KeyringInstall, k.install)
+		return changeKeyring(ctx, c, "Installing new", o.KeyringInstall, k.install)
 	case k.use != "":
-		return change(ctx, c, "Changing primary", o.KeyringUse, k.use)
+		return changeKeyring(ctx, c, "Changing primary", o.KeyringUse, k.use)
 	case k.remove != "":
-		return change(ctx, c, "Removing", o.KeyringRemove, k.remove)
+		return changeKeyring(ctx, c, "Removing", o.KeyringRemove, k.remove)
 	}
 	fmt.Fprintln(c.stdout, "==> Gathering installed encryption keys...")
 	rings, err := o.Keyrings(ctx, k.local)
@@ -141,34 +141,34 @@ func printKeyring(c *invocation, r api.Keyring) {
 		if n := r.PrimaryKeys[k]; n > 0 {
 			note = fmt.Sprintf(", encrypts on %d", n)
 		}
-		if without := r.Lacking[k]; len(without) > 0 {
-			note += ", not on " + strings.Join(without, ", ")
+		if missing := r.Lacking[k]; len(missing) > 0 {
+			note += ", not on " + strings.Join(missing, ", ")
 		}
 		fmt.Fprintf(c.stdout, "  %s [%d/%d]%s\n", k, r.Keys[k], r.NumNodes, note)
 	}
-	printAway(c, r)
+	printFailedMembers(c, r)
 }
 
-// printAway prints the members that did not answer.
-func printAway(c *invocation, r api.Keyring) {
+// printFailedMembers prints the members that did not answer.
+func printFailedMembers(c *invocation, r api.Keyring) {
 	if len(r.Failed) > 0 {
 		fmt.Fprintf(c.stdout, "  away: %s; if a key was changed meanwhile, give the new one with -encrypt at the next start\n", strings.Join(r.Failed, ", "))
 	}
 }
 
-// change makes a change, and prints the members that missed it. arg is a key, @FILE or -.
-func change(ctx context.Context, c *invocation, what string, do func(context.Context, string) error, arg string) error {
+// changeKeyring makes a change, and prints the members that missed it. arg is a key, @FILE or -.
+func changeKeyring(ctx context.Context, c *invocation, verb string, apply func(context.Context, string) error, arg string) error {
 	key, err := readSecret(c, arg)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "==> %s gossip encryption key...\n", what)
-	if err := do(ctx, key); err != nil {
+	fmt.Fprintf(c.stdout, "==> %s gossip encryption key...\n", verb)
+	if err := apply(ctx, key); err != nil {
 		return err
 	}
 	rings, err := c.client.Operator.Keyrings(ctx, false)
 	for _, r := range rings {
-		printAway(c, r)
+		printFailedMembers(c, r)
 	}
 	return err
 }

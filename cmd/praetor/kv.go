@@ -42,7 +42,7 @@ their names, by default down to the next slash. Both options list all names.
 		stale := staleFlag(fs)
 		return func(ctx context.Context, c *invocation) error {
 			o.read = readOptions(*stale)
-			if o.recurse && !isGiven(fs, "separator") {
+			if o.recurse && !isFlagSet(fs, "separator") {
 				o.separator = ""
 			}
 			return kvGet(ctx, c, o)
@@ -167,42 +167,42 @@ key's flags, by which 'lock' knows its own, unless -flags is given.
 		release := fs.Bool("release", false, "give the key's lock up, which the -session holds, and write")
 		session := fs.String("session", "", "the `ID` of the session for -acquire and -release")
 		return func(ctx context.Context, c *invocation) error {
-			how, err := putMode(*cas, *acquire, *release, *session)
+			mode, err := putMode(*cas, *acquire, *release, *session)
 			if err != nil {
 				return err
 			}
-			if isGiven(fs, "modify-index") && !*cas {
+			if isFlagSet(fs, "modify-index") && !*cas {
 				return usageError("-modify-index goes with -cas: without it, the key is written whatever its index")
 			}
 			e := kv.Entry{Flags: *flags, ModifyIndex: *index, Session: *session}
 			// The flags mark the key as a lock, so taking or releasing it by
 			// hand must keep them.
-			keep := (*acquire || *release) && !isGiven(fs, "flags")
-			return kvPut(ctx, c, e, how, *decode, keep)
+			keepFlags := (*acquire || *release) && !isFlagSet(fs, "flags")
+			return kvPut(ctx, c, e, mode, *decode, keepFlags)
 		}
 	},
 }
 
 // putMode returns which of -cas, -acquire and -release is given, or "".
-func putMode(cas, acquire, release bool, session string) (how string, err error) {
+func putMode(cas, acquire, release bool, session string) (mode string, err error) {
 	for _, m := range []struct {
 		on   bool
 		name string
 	}{{cas, "cas"}, {acquire, "acquire"}, {release, "release"}} {
 		switch {
-		case m.on && how != "":
-			return "", usageError(fmt.Sprintf("cannot specify both -%s and -%s", how, m.name))
+		case m.on && mode != "":
+			return "", usageError(fmt.Sprintf("cannot specify both -%s and -%s", mode, m.name))
 		case m.on:
-			how = m.name
+			mode = m.name
 		}
 	}
 	if (acquire || release) != (session != "") {
 		return "", usageError("-session goes with -acquire or -release, and they with it")
 	}
-	return how, nil
+	return mode, nil
 }
 
-func kvPut(ctx context.Context, c *invocation, e kv.Entry, how string, decode, keepFlags bool) error {
+func kvPut(ctx context.Context, c *invocation, e kv.Entry, mode string, decode, keepFlags bool) error {
 	if len(c.args) > 2 {
 		return usageError(fmt.Sprintf("a key and its data are expected, got %d arguments: quote data with spaces", len(c.args)))
 	}
@@ -229,25 +229,25 @@ func kvPut(ctx context.Context, c *invocation, e kv.Entry, how string, decode, k
 			e.Flags = old.Flags
 		}
 	}
-	write, done, refused := c.client.KV.CAS, "Data written to", "CAS failed"
-	switch how {
+	write, successMsg, failureMsg := c.client.KV.CAS, "Data written to", "CAS failed"
+	switch mode {
 	case "":
 		write = func(ctx context.Context, e kv.Entry) (bool, error) {
 			return true, c.client.KV.Put(ctx, e.Key, e.Value, e.Flags)
 		}
 	case "acquire":
-		write, done, refused = c.client.KV.Acquire, "Lock acquired on", "another session holds the lock, or its lock-delay is not over"
+		write, successMsg, failureMsg = c.client.KV.Acquire, "Lock acquired on", "another session holds the lock, or its lock-delay is not over"
 	case "release":
-		write, done, refused = c.client.KV.Release, "Lock released on", "the session does not hold the lock"
+		write, successMsg, failureMsg = c.client.KV.Release, "Lock released on", "the session does not hold the lock"
 	}
 	ok, err := write(ctx, e)
 	if err == nil && !ok {
-		err = fmt.Errorf("Did not write to %s: %s", e.Key, refused)
+		err = fmt.Errorf("Did not write to %s: %s", e.Key, failureMsg)
 	}
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "Success! %s: %s\n", done, e.Key)
+	fmt.Fprintf(c.stdout, "Success! %s: %s\n", successMsg, e.Key)
 	return nil
 }
 
@@ -294,7 +294,7 @@ remove every key there is, say -all.`,
 		index := fs.Uint64("modify-index", 0, "the `index` for -cas, above 0")
 		all := fs.Bool("all", false, "remove every key there is")
 		return func(ctx context.Context, c *invocation) error {
-			if isGiven(fs, "modify-index") && !*cas {
+			if isFlagSet(fs, "modify-index") && !*cas {
 				return usageError("-modify-index goes with -cas: without it, the key is removed whatever its index")
 			}
 			if *all {

@@ -16,8 +16,8 @@ import (
 	"praetor/kv"
 )
 
-// exported is a key in the JSON of kv export, which has Consul's format.
-type exported struct {
+// exportEntry is a key in the JSON of kv export, which has Consul's format.
+type exportEntry struct {
 	Key   string `json:"key"`
 	Flags uint64 `json:"flags"`
 	Value []byte `json:"value"` // base64 in JSON
@@ -43,9 +43,9 @@ JSON that 'kv import' reads. Indexes and locks are not part of it.
 			if err != nil {
 				return err
 			}
-			out := make([]exported, len(entries))
+			out := make([]exportEntry, len(entries))
 			for i, e := range entries {
-				out[i] = exported{e.Key, e.Flags, append([]byte{}, e.Value...)}
+				out[i] = exportEntry{e.Key, e.Flags, append([]byte{}, e.Value...)}
 			}
 			b, err := json.MarshalIndent(out, "", "\t")
 			fmt.Fprintf(c.stdout, "%s\n", b)
@@ -95,24 +95,24 @@ func kvImport(ctx context.Context, c *invocation, prefix string) error {
 	}
 	for i, k := range keys {
 		if err := c.client.KV.Put(ctx, k.Key, *k.Value, k.Flags); err != nil {
-			return partly(i, len(keys), fmt.Errorf("key %s: %w", k.Key, err))
+			return withProgress(i, len(keys), fmt.Errorf("key %s: %w", k.Key, err))
 		}
 		fmt.Fprintf(c.stdout, "Imported: %s\n", k.Key)
 	}
 	return nil
 }
 
-// partly adds to an error how much was done before.
-func partly(done, all int, err error) error {
-	if all == 1 {
+// withProgress adds to an error how much was done before.
+func withProgress(done, total int, err error) error {
+	if total == 1 {
 		return err
 	}
-	return fmt.Errorf("%w; %d of %d are done", err, done, all)
+	return fmt.Errorf("%w; %d of %d are done", err, done, total)
 }
 
-// imported is a key to import. It comes from an export, or from an answer of
+// importEntry is a key to import. It comes from an export, or from an answer of
 // /v1/kv/, of which the other fields are ignored.
-type imported struct {
+type importEntry struct {
 	Key   string
 	Flags uint64
 	Value *[]byte // nil if the JSON has none or null
@@ -122,7 +122,7 @@ type imported struct {
 }
 
 // readExports reads lists of keys, and adds the prefix to each key.
-func readExports(in io.Reader, prefix string) (keys []imported, err error) {
+func readExports(in io.Reader, prefix string) (keys []importEntry, err error) {
 	text, err := io.ReadAll(in)
 	if err == nil {
 		text, err = textfile.UTF8(text)
@@ -138,12 +138,12 @@ func readExports(in io.Reader, prefix string) (keys []imported, err error) {
 		case errors.Is(err, io.EOF) && lists > 0:
 			return keys, nil
 		case err != nil:
-			at := dec.InputOffset()
-			if wrong := (*json.SyntaxError)(nil); errors.As(err, &wrong) {
-				at = wrong.Offset
+			offset := dec.InputOffset()
+			if syntaxErr := (*json.SyntaxError)(nil); errors.As(err, &syntaxErr) {
+				offset = syntaxErr.Offset
 			}
-			line := 1 + bytes.Count(text[:min(at, int64(len(text)))], []byte("\n"))
-			return nil, fmt.Errorf("line %d: expected a list of keys: %s", line, jsonProblem(err))
+			line := 1 + bytes.Count(text[:min(offset, int64(len(text)))], []byte("\n"))
+			return nil, fmt.Errorf("line %d: expected a list of keys: %s", line, describeJSONError(err))
 		}
 		for _, entry := range list {
 			k, err := readKey(entry, prefix)
@@ -155,16 +155,16 @@ func readExports(in io.Reader, prefix string) (keys []imported, err error) {
 	}
 }
 
-// wholeFlags matches flags such as 3.0, as spreadsheets write them. Larger numbers
+// floatFlags matches flags such as 3.0, as spreadsheets write them. Larger numbers
 // have lost digits there, and are refused.
-var wholeFlags = regexp.MustCompile(`(?i)([{,]\s*"flags"\s*:\s*\d{1,15})\.0+(\s*[,}])`)
+var floatFlags = regexp.MustCompile(`(?i)([{,]\s*"flags"\s*:\s*\d{1,15})\.0+(\s*[,}])`)
 
-func readKey(entry []byte, prefix string) (k imported, err error) {
-	dec := json.NewDecoder(bytes.NewReader(wholeFlags.ReplaceAll(entry, []byte("$1$2"))))
+func readKey(entry []byte, prefix string) (k importEntry, err error) {
+	dec := json.NewDecoder(bytes.NewReader(floatFlags.ReplaceAll(entry, []byte("$1$2"))))
 	dec.DisallowUnknownFields()
 	switch err := dec.Decode(&k); {
 	case err != nil:
-		return k, errors.New(jsonProblem(err))
+		return k, errors.New(describeJSONError(err))
 	case k.Key == "":
 		return k, errors.New("it has no key")
 	case k.Value == nil && k.ModifyIndex > 0: // the API returns null for an empty value
@@ -178,16 +178,16 @@ func readKey(entry []byte, prefix string) (k imported, err error) {
 	return k, kv.ValidateKey(k.Key)
 }
 
-// jsonProblem describes an error of the JSON decoder.
-func jsonProblem(err error) string {
-	var wrong *json.UnmarshalTypeError
+// describeJSONError describes an error of the JSON decoder.
+func describeJSONError(err error) string {
+	var typeErr *json.UnmarshalTypeError
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return "the text ends"
-	case errors.As(err, &wrong) && wrong.Field != "":
-		return fmt.Sprintf("%s: found %s", strings.ToLower(wrong.Field), wrong.Value)
-	case errors.As(err, &wrong):
-		return "found " + wrong.Value
+	case errors.As(err, &typeErr) && typeErr.Field != "":
+		return fmt.Sprintf("%s: found %s", strings.ToLower(typeErr.Field), typeErr.Value)
+	case errors.As(err, &typeErr):
+		return "found " + typeErr.Value
 	}
 	return strings.TrimPrefix(err.Error(), "json: ")
 }

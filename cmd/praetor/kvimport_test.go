@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestImportOfAFileNameSuggestsTheAtSign(t *testing.T) {
+func TestImportOfFileNameSuggestsAtSign(t *testing.T) {
 	if _, stderr, code := cli(t, "kv", "import", "main.go"); code == 0 || !strings.Contains(stderr, "write @main.go") {
 		t.Errorf("exit %d: %s", code, stderr)
 	}

@@ -15,7 +15,7 @@ import (
 
 // The flags of a key mark it as a lock, so `kv put` must keep them when it
 // takes or releases the lock.
-func TestALockTakenByHandKeepsItsFlags(t *testing.T) {
+func TestManualLockPreservesFlags(t *testing.T) {
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 	defer srv.Close()
 	praetor := func(command string, args ...string) string {
@@ -39,7 +39,7 @@ func TestALockTakenByHandKeepsItsFlags(t *testing.T) {
 
 // If the agent stops an import half-way, the error says where, and how much is
 // done.
-func TestAnImportSaysHowFarItGot(t *testing.T) {
+func TestFailedImportReportsProgress(t *testing.T) {
 	srv := httptest.NewServer(api.New(api.Config{Datacenter: "dc1", Store: apitest.NewStore(), Agent: &apitest.Agent{}}))
 	defer srv.Close()
 	large := base64.StdEncoding.EncodeToString(make([]byte, kv.DefaultMaxValue+1))

@@ -17,30 +17,30 @@ func TestServerLeavesRightAfterAnotherDied(t *testing.T) {
 	if err := os.WriteFile(config, []byte(fastGossip), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	ps := cluster(t, 3, "-config-file="+config)
-	ps[0].lists("", api.MemberAlive, serverNames...)
-	becomes(t, ps[0], serverNames...)
+	ps := startCluster(t, 3, "-config-file="+config)
+	ps[0].awaitMembers("", api.MemberAlive, serverNames...)
+	awaitVoters(t, ps[0], serverNames...)
 
-	stays, leaves, dies := ps[0], ps[1], ps[2]
-	dies.kill()
-	if out, errs, code := cli(t, "leave", "-http-addr="+leaves.ip+":8500"); code != 0 || out != "Graceful leave complete\n" {
+	survivor, leaver, crashed := ps[0], ps[1], ps[2]
+	crashed.kill()
+	if out, errs, code := cli(t, "leave", "-http-addr="+leaver.ip+":8500"); code != 0 || out != "Graceful leave complete\n" {
 		t.Fatalf("leave: exit %d: %s%s", code, out, errs)
 	}
-	if code := leaves.exit(); code != 0 {
+	if code := leaver.wait(); code != 0 {
 		t.Errorf("the server that left ends with %d", code)
 	}
-	stays.ready().must(200, "PUT", "/v1/kv/a", "1")
-	becomes(t, stays, "s1")
-	leaves.run()
-	dies.run()
-	becomes(t, stays, serverNames...)
+	survivor.ready().mustDo(200, "PUT", "/v1/kv/a", "1")
+	awaitVoters(t, survivor, "s1")
+	leaver.run()
+	crashed.run()
+	awaitVoters(t, survivor, serverNames...)
 }
 
 // All servers leave, as before an upgrade. When they start again, they know
 // none of the clients, so the clients must find them.
 func TestClientsFindServersThatLeftAndCameBack(t *testing.T) {
 	t.Parallel()
-	ips := ownAddrs(t, 2)
+	ips := reserveAddrs(t, 2)
 	agent := func(ip string, args ...string) *process {
 		return start(t, ip, append(args, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).ready()
 	}
@@ -49,9 +49,9 @@ func TestClientsFindServersThatLeftAndCameBack(t *testing.T) {
 	if _, errs, code := cli(t, "leave", "-http-addr="+s.ip+":8500"); code != 0 {
 		t.Fatalf("leave: exit %d: %s", code, errs)
 	}
-	s.exit()
-	c.lists("", api.MemberLeft, "s1")
+	s.wait()
+	c.awaitMembers("", api.MemberLeft, "s1")
 	s.run()
-	c.lists("", api.MemberAlive, "c1", "s1")
-	c.must(200, "PUT", "/v1/kv/a", "1")
+	c.awaitMembers("", api.MemberAlive, "c1", "s1")
+	c.mustDo(200, "PUT", "/v1/kv/a", "1")
 }

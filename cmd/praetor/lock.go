@@ -70,62 +70,62 @@ func lock(ctx context.Context, c *invocation, o lockOptions) error {
 	case o.timeout < 0:
 		return usageError("-timeout: expected a positive duration")
 	}
-	ctx, stop := signal.NotifyContext(ctx, interrupts()...)
+	ctx, stop := signal.NotifyContext(ctx, interruptSignals()...)
 	defer stop()
 	// Ctrl-Z would stop this process but not the command, which is in another
 	// process group. The command would go on after the lock has moved to
 	// another client.
-	stops := heeded(keyboardStops...)
-	if len(stops) > 0 { // without arguments, these functions would handle all signals
-		signal.Ignore(stops...)
+	stopSignals := withoutIgnored(terminalStopSignals...)
+	if len(stopSignals) > 0 { // without arguments, these functions would handle all signals
+		signal.Ignore(stopSignals...)
 		defer func() { // signal.Reset would leave them ignored
-			heard := make(chan os.Signal, 1)
-			signal.Notify(heard, stops...)
-			signal.Stop(heard)
+			ch := make(chan os.Signal, 1)
+			signal.Notify(ch, stopSignals...)
+			signal.Stop(ch)
 		}()
 	}
-	prefix, line := strings.Trim(c.args[0], "/"), c.args[1:]
+	prefix, argv := strings.Trim(c.args[0], "/"), c.args[1:]
 	if o.name == "" {
-		o.name = fmt.Sprintf("praetor lock for %q at %q", strings.Join(line, " "), prefix)
+		o.name = fmt.Sprintf("praetor lock for %q at %q", strings.Join(argv, " "), prefix)
 	}
-	o.say(c, "Setting up lock at path: %s/.lock", prefix)
-	l, err := takeLock(ctx, c, prefix, o)
+	o.logf(c, "Setting up lock at path: %s/.lock", prefix)
+	l, err := acquireLock(ctx, c, prefix, o)
 	if err != nil {
 		return err
 	}
-	o.say(c, "Lock acquired, running %q", strings.Join(line, " "))
-	err = (&child{line: line, shell: o.shell, stdin: o.stdin, ignored: stops, streams: c.streams}).run(ctx, l.Context())
-	o.say(c, "Command ended, releasing lock")
-	bye, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
+	o.logf(c, "Lock acquired, running %q", strings.Join(argv, " "))
+	err = (&child{argv: argv, shell: o.shell, stdin: o.stdin, ignored: stopSignals, streams: c.streams}).run(ctx, l.Context())
+	o.logf(c, "Command ended, releasing lock")
+	releaseCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
 	var lost *client.LostError
-	if unlock := l.Unlock(bye); errors.As(unlock, &lost) {
+	if unlockErr := l.Unlock(releaseCtx); errors.As(unlockErr, &lost) {
 		return fmt.Errorf("Lock lost, the command was killed: %s", lost.Reason)
-	} else if unlock != nil {
-		return fmt.Errorf("Lock release failed, it is free within 30 s: %w", unlock)
+	} else if unlockErr != nil {
+		return fmt.Errorf("Lock release failed, it is free within 30 s: %w", unlockErr)
 	}
-	if err := l.Remove(bye); err != nil {
+	if err := l.Remove(releaseCtx); err != nil {
 		return fmt.Errorf("Lock cleanup failed: %w", err)
 	}
-	if errors.As(err, new(*failedChild)) {
+	if errors.As(err, new(*childError)) {
 		fmt.Fprintf(c.stderr, "%v\n", err)
 		err = nil
 		if o.exitCode {
-			err = errNothing
+			err = errNegativeResult
 		}
 	}
 	return err
 }
 
-// interrupts returns the signals that end the command early. Signals that were
+// interruptSignals returns the signals that end the command early. Signals that were
 // ignored when this process started stay ignored: nohup does that, and a shell
 // does it for background jobs of a script.
-func interrupts() []os.Signal {
-	return append(heeded(syscall.SIGINT, syscall.SIGHUP), syscall.SIGTERM, syscall.SIGQUIT)
+func interruptSignals() []os.Signal {
+	return append(withoutIgnored(syscall.SIGINT, syscall.SIGHUP), syscall.SIGTERM, syscall.SIGQUIT)
 }
 
-// heeded returns the signals that are not ignored.
-func heeded(signals ...syscall.Signal) (list []os.Signal) {
+// withoutIgnored returns the signals that are not ignored.
+func withoutIgnored(signals ...syscall.Signal) (list []os.Signal) {
 	for _, s := range signals {
 		if !signal.Ignored(s) {
 			list = append(list, s)
@@ -134,7 +134,7 @@ func heeded(signals ...syscall.Signal) (list []os.Signal) {
 	return list
 }
 
-func takeLock(ctx context.Context, c *invocation, prefix string, o lockOptions) (*client.Lock, error) {
+func acquireLock(ctx context.Context, c *invocation, prefix string, o lockOptions) (*client.Lock, error) {
 	if o.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, o.timeout)
@@ -163,14 +163,14 @@ func takeLock(ctx context.Context, c *invocation, prefix string, o lockOptions) 
 	return l, err
 }
 
-func (o lockOptions) say(c *invocation, format string, args ...any) {
+func (o lockOptions) logf(c *invocation, format string, args ...any) {
 	if o.verbose {
 		fmt.Fprintf(c.stderr, format+"\n", args...)
 	}
 }
 
-// shellOf returns the command that runs line in the user's shell.
-func shellOf(line []string) []string {
+// shellCommand returns the command that runs line in the user's shell.
+func shellCommand(line []string) []string {
 	shell := os.Getenv("SHELL")
 	if shell == "" {
 		shell = "/bin/sh"

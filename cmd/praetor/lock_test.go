@@ -16,19 +16,19 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// locked starts `praetor lock` and waits until it holds the lock. Its command
+// startLock starts `praetor lock` and waits until it holds the lock. Its command
 // writes its process ID and that of a child to a file.
-func locked(t testing.TB, p *process, key string, more ...string) (r *running, pids func() []int) {
+func startLock(t testing.TB, p *process, key string, extraArgs ...string) (r *backgroundCmd, pids func() []int) {
 	t.Helper()
-	return lockedUnder(t, nil, p, key, more...)
+	return startLockUnder(t, nil, p, key, extraArgs...)
 }
 
-// lockedUnder is like locked but runs praetor under a wrapper such as nohup.
-func lockedUnder(t testing.TB, wrapper []string, p *process, key string, more ...string) (r *running, pids func() []int) {
+// startLockUnder is like locked but runs praetor under a wrapper such as nohup.
+func startLockUnder(t testing.TB, wrapper []string, p *process, key string, extraArgs ...string) (r *backgroundCmd, pids func() []int) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "pids")
 	line := fmt.Sprintf("sleep 600 & echo $$ $! > %s; wait", file)
-	r = prepared(t, slices.Concat([]string{"lock", "-http-addr=" + p.ip + ":8500"}, more, []string{key, line})...)
+	r = newBackgroundCmd(t, slices.Concat([]string{"lock", "-http-addr=" + p.ip + ":8500"}, extraArgs, []string{key, line})...)
 	if wrapper != nil {
 		r.cmd.Path, r.cmd.Args = wrapper[0], slices.Concat(wrapper, r.cmd.Args)
 	}
@@ -50,8 +50,8 @@ func lockedUnder(t testing.TB, wrapper []string, p *process, key string, more ..
 	return r, pids
 }
 
-// alive returns the processes that still run.
-func alive(pids []int) (list []int) {
+// livePIDs returns the processes that still run.
+func livePIDs(pids []int) (list []int) {
 	for _, pid := range pids {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err == nil && !strings.Contains(string(stat), ") Z ") {
@@ -61,8 +61,8 @@ func alive(pids []int) (list []int) {
 	return list
 }
 
-// holder returns the session that holds a lock, or "".
-func holder(t testing.TB, p *process, key string) string {
+// lockHolder returns the session that holds a lock, or "".
+func lockHolder(t testing.TB, p *process, key string) string {
 	out, _, _ := cli(t, "kv", "get", "-detailed", "-http-addr="+p.ip+":8500", key+"/.lock")
 	for line := range strings.Lines(out) {
 		if session, ok := strings.CutPrefix(line, "Session"); ok {
@@ -74,8 +74,8 @@ func holder(t testing.TB, p *process, key string) string {
 
 func TestCommandsThroughEveryAgent(t *testing.T) {
 	t.Parallel()
-	ps := cluster(t, 3)
-	client := clientOf(t, ps[0].ip).ready()
+	ps := startCluster(t, 3)
+	client := startClient(t, ps[0].ip).ready()
 	all := append(ps[:3:3], client)
 	eventually(t, func() string {
 		if out, _, _ := cli(t, "catalog", "nodes", "-http-addr="+client.ip+":8500"); strings.Count(out, "\n") != 5 {
@@ -85,44 +85,44 @@ func TestCommandsThroughEveryAgent(t *testing.T) {
 	})
 	t.Run("through every agent", func(t *testing.T) {
 		for _, p := range testdepth.Pick(nil, all[2:], all) { // at least a server and the client
-			commandsThrough(t, p)
-			throughAgent(t, p)
+			testBasicCommands(t, p)
+			testLocksAndSessions(t, p)
 		}
 	})
-	t.Run("its command dies when the session is destroyed", func(t *testing.T) { sessionDestroyed(t, client) })
-	t.Run("its command dies when it is interrupted", func(t *testing.T) { interrupted(t, client) })
-	t.Run("its command outlives the terminal with nohup", func(t *testing.T) { hungUp(t, client) })
-	t.Run("Ctrl-Z does not part it from its command", func(t *testing.T) { suspended(t, client) })
-	t.Run("its command reads what is typed", func(t *testing.T) { typed(t, client) })
+	t.Run("its command dies when the session is destroyed", func(t *testing.T) { testLockSessionDestroyed(t, client) })
+	t.Run("its command dies when it is interrupted", func(t *testing.T) { testLockInterrupted(t, client) })
+	t.Run("its command outlives the terminal with nohup", func(t *testing.T) { testLockUnderNohup(t, client) })
+	t.Run("Ctrl-Z does not part it from its command", func(t *testing.T) { testLockIgnoresSuspend(t, client) })
+	t.Run("its command reads what is typed", func(t *testing.T) { testLockTerminalInput(t, client) })
 	t.Run("its command dies with it", func(t *testing.T) {
-		r, pids := locked(t, client, "killed")
+		r, pids := startLock(t, client, "killed")
 		_ = r.cmd.Process.Kill()
-		eventually(t, func() string { return runs(pids()[:1]) })
+		eventually(t, func() string { return checkExited(pids()[:1]) })
 		_ = syscall.Kill(pids()[1], syscall.SIGKILL) // the grandchild would keep the output open
-		<-r.over
+		<-r.done
 	})
-	t.Run("holders do not overlap while the leader dies", func(t *testing.T) { leaderDies(t, all) })
+	t.Run("holders do not overlap while the leader dies", func(t *testing.T) { testLockLeaderFailover(t, all) })
 }
 
 func TestLockCommandDiesBeforeTheNextHolderStarts(t *testing.T) {
 	t.Parallel()
-	server := alone(t)
-	client := clientOf(t, server.ip).ready()
+	server := startSingleServer(t)
+	client := startClient(t, server.ip).ready()
 	server.awaitText("/v1/health/node/client", "passing") // a session needs its node
-	agentDies(t, server, client)
+	testLockAgentDies(t, server, client)
 }
 
-// runs returns "" if none of the processes runs.
-func runs(pids []int) string {
-	if left := alive(pids); len(left) > 0 {
-		return fmt.Sprintf("processes %v run on", left)
+// checkExited returns "" if none of the processes runs.
+func checkExited(pids []int) string {
+	if remaining := livePIDs(pids); len(remaining) > 0 {
+		return fmt.Sprintf("processes %v run on", remaining)
 	}
 	return ""
 }
 
-// throughAgent takes and releases locks and semaphores, and uses sessions.
-func throughAgent(t *testing.T, p *process) {
-	at := "-http-addr=" + p.ip + ":8500"
+// testLocksAndSessions takes and releases locks and semaphores, and uses sessions.
+func testLocksAndSessions(t *testing.T, p *process) {
+	addrFlag := "-http-addr=" + p.ip + ":8500"
 	must := func(code int, want string, args ...string) string {
 		t.Helper()
 		out, stderr, got := cli(t, args...)
@@ -131,28 +131,28 @@ func throughAgent(t *testing.T, p *process) {
 		}
 		return strings.TrimSpace(out)
 	}
-	must(0, "held true", "lock", at, "one", "echo held $CONSUL_LOCK_HELD")
-	must(0, ignoredSignals(), "lock", at, "-shell=false", "one", "cat", "/proc/self/status")
-	must(0, "slot", "lock", at, "-n=2", "many", "echo slot")
-	must(0, "", "kv", "put", at, "config/.lock", "not a lock")
-	must(1, "something else than a lock", "lock", at, "config", "echo never")
-	must(0, "", "kv", "delete", at, "config/.lock")
-	must(0, "", "lock", at, "one", "exit 7")
-	must(2, "exit status 7", "lock", at, "-child-exit-code", "one", "exit 7")
-	must(1, "no such file", "lock", at, "-shell=false", "one", "/no/such/file")
+	must(0, "held true", "lock", addrFlag, "one", "echo held $CONSUL_LOCK_HELD")
+	must(0, ignoredSignals(), "lock", addrFlag, "-shell=false", "one", "cat", "/proc/self/status")
+	must(0, "slot", "lock", addrFlag, "-n=2", "many", "echo slot")
+	must(0, "", "kv", "put", addrFlag, "config/.lock", "not a lock")
+	must(1, "something else than a lock", "lock", addrFlag, "config", "echo never")
+	must(0, "", "kv", "delete", addrFlag, "config/.lock")
+	must(0, "", "lock", addrFlag, "one", "exit 7")
+	must(2, "exit status 7", "lock", addrFlag, "-child-exit-code", "one", "exit 7")
+	must(1, "no such file", "lock", addrFlag, "-shell=false", "one", "/no/such/file")
 
-	id := must(0, "-", "session", "create", at, "-name=mine", "-ttl=10m")
-	must(0, "mine", "session", "list", at)
-	must(0, "serfHealth", "session", "info", at, id)
-	must(0, "renewed", "session", "renew", at, id)
-	must(0, "Lock acquired", "kv", "put", at, "-acquire", "-flags=3304740253564472344", "-session="+id, "byhand/.lock", "x")
-	must(1, "is held by others", "lock", at, "-try=200ms", "byhand", "echo never")
-	must(0, "Lock released", "kv", "put", at, "-release", "-session="+id, "byhand/.lock")
-	must(0, "destroyed", "session", "destroy", at, id)
-	must(2, "no session", "session", "info", at, id)
-	must(1, "", "session", "renew", at, id)
-	must(0, "Success", "kv", "delete", at, "-recurse", "byhand")
-	if out, _, _ := cli(t, "kv", "get", at, "-keys", "-separator="); out != "" {
+	id := must(0, "-", "session", "create", addrFlag, "-name=mine", "-ttl=10m")
+	must(0, "mine", "session", "list", addrFlag)
+	must(0, "serfHealth", "session", "info", addrFlag, id)
+	must(0, "renewed", "session", "renew", addrFlag, id)
+	must(0, "Lock acquired", "kv", "put", addrFlag, "-acquire", "-flags=3304740253564472344", "-session="+id, "byhand/.lock", "x")
+	must(1, "is held by others", "lock", addrFlag, "-try=200ms", "byhand", "echo never")
+	must(0, "Lock released", "kv", "put", addrFlag, "-release", "-session="+id, "byhand/.lock")
+	must(0, "destroyed", "session", "destroy", addrFlag, id)
+	must(2, "no session", "session", "info", addrFlag, id)
+	must(1, "", "session", "renew", addrFlag, id)
+	must(0, "Success", "kv", "delete", addrFlag, "-recurse", "byhand")
+	if out, _, _ := cli(t, "kv", "get", addrFlag, "-keys", "-separator="); out != "" {
 		t.Errorf("%s: keys are left behind:\n%s", p.ip, out)
 	}
 }
@@ -166,10 +166,10 @@ func ignoredSignals() string {
 	return "SigIgn:" + line
 }
 
-func sessionDestroyed(t *testing.T, p *process) {
+func testLockSessionDestroyed(t *testing.T, p *process) {
 	for _, slots := range []string{"1", "2"} {
 		key := "destroyed" + slots
-		r, pids := locked(t, p, key, "-n="+slots)
+		r, pids := startLock(t, p, key, "-n="+slots)
 		out, _, _ := cli(t, "session", "list", "-http-addr="+p.ip+":8500")
 		var id string
 		for line := range strings.Lines(out) {
@@ -178,89 +178,89 @@ func sessionDestroyed(t *testing.T, p *process) {
 			}
 		}
 		cli(t, "session", "destroy", "-http-addr="+p.ip+":8500", id)
-		if code := r.code(t); code != 1 || !strings.Contains(r.out.String(), "Lock lost") {
+		if code := r.wait(t); code != 1 || !strings.Contains(r.out.String(), "Lock lost") {
 			t.Errorf("-n=%s: exit %d: %s", slots, code, &r.out)
 		}
-		eventually(t, func() string { return runs(pids()) })
+		eventually(t, func() string { return checkExited(pids()) })
 	}
 }
 
-func interrupted(t *testing.T, p *process) {
-	for _, key := range []syscall.Signal{syscall.SIGINT, syscall.SIGQUIT} { // Ctrl-C and Ctrl-\
-		name := fmt.Sprint("interrupted", int(key))
-		r, pids := locked(t, p, name)
-		_ = r.cmd.Process.Signal(key)
-		if code := r.code(t); code != 0 {
-			t.Errorf("%v: exit %d: %s", key, code, &r.out)
+func testLockInterrupted(t *testing.T, p *process) {
+	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGQUIT} { // Ctrl-C and Ctrl-\
+		name := fmt.Sprint("interrupted", int(sig))
+		r, pids := startLock(t, p, name)
+		_ = r.cmd.Process.Signal(sig)
+		if code := r.wait(t); code != 0 {
+			t.Errorf("%v: exit %d: %s", sig, code, &r.out)
 		}
-		eventually(t, func() string { return runs(pids()) })
-		if h := holder(t, p, name); h != "" {
-			t.Errorf("%v: session %s holds the lock still", key, h)
+		eventually(t, func() string { return checkExited(pids()) })
+		if h := lockHolder(t, p, name); h != "" {
+			t.Errorf("%v: session %s holds the lock still", sig, h)
 		}
 	}
 }
 
-// hungUp sends SIGHUP to a lock that was started with this signal ignored.
-func hungUp(t *testing.T, p *process) {
+// testLockUnderNohup sends SIGHUP to a lock that was started with this signal ignored.
+func testLockUnderNohup(t *testing.T, p *process) {
 	nohup := []string{"/bin/sh", "-c", `trap "" HUP; exec "$@"`, "sh"}
-	r, pids := lockedUnder(t, nohup, p, "hungup")
+	r, pids := startLockUnder(t, nohup, p, "hungup")
 	_ = r.cmd.Process.Signal(syscall.SIGHUP)
 	select {
-	case <-r.over:
+	case <-r.done:
 		t.Errorf("it has ended: %s", &r.out)
 	case <-time.After(time.Second):
 	}
-	if len(alive(pids())) != 2 {
-		t.Errorf("of the command, %v are left", alive(pids()))
+	if len(livePIDs(pids())) != 2 {
+		t.Errorf("of the command, %v are left", livePIDs(pids()))
 	}
 }
 
-// suspended types Ctrl-Z. It must have no effect, because a stopped process
+// testLockIgnoresSuspend types Ctrl-Z. It must have no effect, because a stopped process
 // cannot renew its lock.
-func suspended(t *testing.T, p *process) {
-	r, pids := locked(t, p, "suspended")
+func testLockIgnoresSuspend(t *testing.T, p *process) {
+	r, pids := startLock(t, p, "suspended")
 	t.Cleanup(func() { _ = r.cmd.Process.Signal(syscall.SIGCONT) }) // so that it can end
 	_ = r.cmd.Process.Signal(syscall.SIGTSTP)
 	_ = r.cmd.Process.Signal(syscall.SIGINT)
-	if code := r.code(t); code != 0 {
+	if code := r.wait(t); code != 0 {
 		t.Errorf("exit %d: %s", code, &r.out)
 	}
-	eventually(t, func() string { return runs(pids()) })
+	eventually(t, func() string { return checkExited(pids()) })
 }
 
-// leaderDies kills the leader while one client holds a lock, and four others
+// testLockLeaderFailover kills the leader while one client holds a lock, and four others
 // take another lock in turn.
-func leaderDies(t *testing.T, all []*process) {
+func testLockLeaderFailover(t *testing.T, all []*process) {
 	expectElections(t, "kills the leader")
 	file := filepath.Join(t.TempDir(), "turns")
 	line := fmt.Sprintf("echo begin >> %s; sleep 0.05; echo end >> %s", file, file)
-	leader := leaderOf(t, all[:3])
-	var lockers []*running
+	leader := awaitLeader(t, all[:3])
+	var lockers []*backgroundCmd
 	for _, p := range all {
 		if p == leader {
 			continue
 		}
-		loop := fmt.Sprintf("for i in 1 2 3 4 5 6; do %s lock -http-addr=%s:8500 turns '%s' || exit 1; done", program(t), p.ip, line)
-		lockers = append(lockers, background(t, "lock", "-n=9", "-child-exit-code", "-http-addr="+p.ip+":8500", "lockers", loop))
+		loop := fmt.Sprintf("for i in 1 2 3 4 5 6; do %s lock -http-addr=%s:8500 turns '%s' || exit 1; done", binaryPath(t), p.ip, line)
+		lockers = append(lockers, startBackground(t, "lock", "-n=9", "-child-exit-code", "-http-addr="+p.ip+":8500", "lockers", loop))
 	}
 	client := all[3]
-	long, pids := locked(t, client, "long")
-	first := holder(t, client, "long")
-	silence := time.After(12 * time.Second) // a lock is given up after 10 s of it
+	longHolder, pids := startLock(t, client, "long")
+	first := lockHolder(t, client, "long")
+	pastLockTimeout := time.After(12 * time.Second) // a lock is given up after 10 s of it
 	leader.kill()
 	for _, r := range lockers {
-		if code := r.code(t); code != 0 {
+		if code := r.wait(t); code != 0 {
 			t.Errorf("a locker: exit %d: %s", code, &r.out)
 		}
 	}
 	leader.run()
 	leader.ready()
 	select {
-	case <-silence:
-	case <-long.over:
+	case <-pastLockTimeout:
+	case <-longHolder.done:
 	}
-	if h := holder(t, client, "long"); len(alive(pids())) != 2 || h != first {
-		t.Errorf("the lock of %s is held by %q, and %v run: %s", first, h, alive(pids()), &long.out)
+	if h := lockHolder(t, client, "long"); len(livePIDs(pids())) != 2 || h != first {
+		t.Errorf("the lock of %s is held by %q, and %v run: %s", first, h, livePIDs(pids()), &longHolder.out)
 	}
 	b, _ := os.ReadFile(file)
 	if turns := strings.Count(string(b), "begin\nend\n"); turns != 18 || len(b) != turns*len("begin\nend\n") {
@@ -268,42 +268,42 @@ func leaderDies(t *testing.T, all []*process) {
 	}
 }
 
-// agentDies kills the agent of the holders, and then removes its node, as after
+// testLockAgentDies kills the agent of the holders, and then removes its node, as after
 // the loss of a machine. Clients at another agent must get the lock and the
 // slots, but only when the commands of the first holders are dead.
-func agentDies(t *testing.T, server, client *process) {
-	at := "-http-addr=" + server.ip + ":8500"
+func testLockAgentDies(t *testing.T, server, client *process) {
+	addrFlag := "-http-addr=" + server.ip + ":8500"
 	file := filepath.Join(t.TempDir(), "next")
-	next := func(key string, slots int, before ...func() []int) *running {
+	next := func(key string, slots int, before ...func() []int) *backgroundCmd {
 		var list []string
 		for _, pids := range before {
 			list = append(list, strconv.Itoa(pids()[0]))
 		}
 		line := fmt.Sprintf(`n=1; for p in %s; do kill -0 $p 2>/dev/null && n=$((n+1)); done; [ $n -le %d ] || echo overlap >> %s; echo %s >> %s`,
 			strings.Join(list, " "), slots, file, key, file)
-		return background(t, "lock", at, fmt.Sprint("-n=", slots), key, line)
+		return startBackground(t, "lock", addrFlag, fmt.Sprint("-n=", slots), key, line)
 	}
-	r, pids := locked(t, client, "orphan")
-	a, slotA := locked(t, client, "slots", "-n=2")
-	b, slotB := locked(t, client, "slots", "-n=2")
+	r, pids := startLock(t, client, "orphan")
+	a, slotA := startLock(t, client, "slots", "-n=2")
+	b, slotB := startLock(t, client, "slots", "-n=2")
 	killed := time.Now()
 	client.kill()
 	second, third := next("orphan", 1, pids), next("slots", 2, slotA, slotB)
 	eventually(t, func() string {
-		if _, stderr, code := cli(t, "force-leave", at, "client"); code != 0 {
+		if _, stderr, code := cli(t, "force-leave", addrFlag, "client"); code != 0 {
 			return stderr
 		}
 		return ""
 	})
 	t.Logf("the node is told to go after %v", time.Since(killed))
-	for _, first := range []*running{r, a, b} {
-		if code := first.code(t); code != 1 {
+	for _, first := range []*backgroundCmd{r, a, b} {
+		if code := first.wait(t); code != 1 {
 			t.Errorf("exit %d: %s", code, &first.out)
 		}
 	}
 	t.Logf("the commands of the cut off holders are dead after %v", time.Since(killed))
-	for _, next := range []*running{second, third} {
-		if code := next.code(t); code != 0 {
+	for _, next := range []*backgroundCmd{second, third} {
+		if code := next.wait(t); code != 0 {
 			t.Errorf("the next: exit %d: %s", code, &next.out)
 		}
 	}

@@ -31,10 +31,10 @@ type logFile struct {
 	keep     int           // old files; 0 means all, -1 none
 	now      func() time.Time
 
-	mu    sync.Mutex
-	f     *os.File
-	size  int64
-	begun time.Time
+	mu      sync.Mutex
+	f       *os.File
+	size    int64
+	started time.Time
 }
 
 // logPath returns the file that log_file names, or an error if there can be no such file.
@@ -58,9 +58,9 @@ func openLogFile(c config.Log) (*logFile, error) {
 	if err := os.MkdirAll(filepath.Dir(l.path), 0o750); err != nil {
 		return nil, fmt.Errorf("log file: %w", err)
 	}
-	l.begun = l.now()
-	if old := l.old(); len(old) > 0 { // the agent may have been restarted since
-		l.begun = old[len(old)-1].at
+	l.started = l.now()
+	if old := l.rotatedFiles(); len(old) > 0 { // the agent may have been restarted since
+		l.started = old[len(old)-1].at
 	}
 	return l, l.reopen()
 }
@@ -93,9 +93,9 @@ func (l *logFile) open() error {
 func (l *logFile) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	large := l.maxBytes > 0 && l.size+int64(len(b)) > l.maxBytes
-	old := l.maxAge > 0 && l.now().Sub(l.begun) >= l.maxAge
-	if l.size > 0 && (large || old) {
+	tooLarge := l.maxBytes > 0 && l.size+int64(len(b)) > l.maxBytes
+	tooOld := l.maxAge > 0 && l.now().Sub(l.started) >= l.maxAge
+	if l.size > 0 && (tooLarge || tooOld) {
 		l.rotate()
 	}
 	n, err := l.f.Write(b)
@@ -107,43 +107,43 @@ func (l *logFile) Write(b []byte) (int, error) {
 // the next line tries again.
 func (l *logFile) rotate() {
 	now := l.now()
-	if os.Rename(l.path, l.name(strconv.FormatInt(now.UnixNano(), 10))) != nil || l.open() != nil {
+	if os.Rename(l.path, l.rotatedName(strconv.FormatInt(now.UnixNano(), 10))) != nil || l.open() != nil {
 		return
 	}
-	l.begun = now
+	l.started = now
 	if l.keep == 0 {
 		return
 	}
-	old := l.old()
+	old := l.rotatedFiles()
 	for _, f := range old[:max(0, len(old)-max(l.keep, 0))] {
 		os.Remove(f.path)
 	}
 }
 
-// name returns the name of an old file.
-func (l *logFile) name(time string) string {
+// rotatedName returns the name of an old file.
+func (l *logFile) rotatedName(timestamp string) string {
 	ext := filepath.Ext(l.path)
-	return strings.TrimSuffix(l.path, ext) + "-" + time + ext
+	return strings.TrimSuffix(l.path, ext) + "-" + timestamp + ext
 }
 
-// oldLog is a file that was begun anew at a time.
-type oldLog struct {
+// rotatedLog is a file that was begun anew at a time.
+type rotatedLog struct {
 	path string
 	at   time.Time
 }
 
-// old returns the old files, the oldest first.
-func (l *logFile) old() []oldLog {
+// rotatedFiles returns the old files, the oldest first.
+func (l *logFile) rotatedFiles() []rotatedLog {
 	entries, _ := os.ReadDir(filepath.Dir(l.path))
-	var out []oldLog
+	var out []rotatedLog
 	for _, e := range entries {
 		path := filepath.Join(filepath.Dir(l.path), e.Name())
 		stamp := path[strings.LastIndexByte(path, '-')+1:]
 		ns, err := strconv.ParseInt(strings.TrimSuffix(stamp, filepath.Ext(l.path)), 10, 64)
-		if err == nil && path == l.name(strconv.FormatInt(ns, 10)) {
-			out = append(out, oldLog{path, time.Unix(0, ns)})
+		if err == nil && path == l.rotatedName(strconv.FormatInt(ns, 10)) {
+			out = append(out, rotatedLog{path, time.Unix(0, ns)})
 		}
 	}
-	slices.SortFunc(out, func(a, b oldLog) int { return a.at.Compare(b.at) })
+	slices.SortFunc(out, func(a, b rotatedLog) int { return a.at.Compare(b.at) })
 	return out
 }

@@ -13,9 +13,9 @@ import (
 	"praetor/internal/agent/config"
 )
 
-// files returns the contents of the files in a folder, in the order of their
+// joinedContents returns the contents of the files in a folder, in the order of their
 // names: the old ones come first.
-func files(t *testing.T, dir string) string {
+func joinedContents(t *testing.T, dir string) string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "*"))
 	if err != nil {
@@ -32,7 +32,7 @@ func files(t *testing.T, dir string) string {
 	return strings.Join(out, "|")
 }
 
-func TestALogFileIsBoundedInSizeAgeAndNumber(t *testing.T) {
+func TestLogFileLimitsSizeAgeAndCount(t *testing.T) {
 	dir := t.TempDir()
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	open := func() *logFile {
@@ -40,7 +40,7 @@ func TestALogFileIsBoundedInSizeAgeAndNumber(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.now, l.begun = func() time.Time { return now }, now
+		l.now, l.started = func() time.Time { return now }, now
 		return l
 	}
 	l := open()
@@ -61,7 +61,7 @@ func TestALogFileIsBoundedInSizeAgeAndNumber(t *testing.T) {
 			t.Fatal(err)
 		}
 		// consul.log sorts behind consul-TIME.log.
-		if got := files(t, dir); got != step.want {
+		if got := joinedContents(t, dir); got != step.want {
 			t.Errorf("after %q: %s, want %s", step.line, got, step.want)
 		}
 	}
@@ -71,17 +71,17 @@ func TestALogFileIsBoundedInSizeAgeAndNumber(t *testing.T) {
 }
 
 // The age of a file goes on while the agent is restarted.
-func TestALogFileHasTheAgeOfItsBeginning(t *testing.T) {
+func TestLogFileAgeSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
-	begun := time.Now().Add(-time.Hour).Round(0)
-	for _, name := range []string{fmt.Sprintf("consul-%d.log", begun.UnixNano()), "consul-other.log", "consul.log"} {
+	started := time.Now().Add(-time.Hour).Round(0)
+	for _, name := range []string{fmt.Sprintf("consul-%d.log", started.UnixNano()), "consul-other.log", "consul.log"} {
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
 	l, err := openLogFile(config.Log{File: dir})
-	if err != nil || !l.begun.Equal(begun) {
-		t.Errorf("begun at %v, want %v (%v)", l.begun, begun, err)
+	if err != nil || !l.started.Equal(started) {
+		t.Errorf("begun at %v, want %v (%v)", l.started, started, err)
 	}
 }
 
@@ -102,7 +102,7 @@ func TestSyslogGetsEachLineWithItsSeverity(t *testing.T) {
 	log.Error("lost")
 	for _, want := range []string{"<158>", "<155>"} { // 19*8, the facility, and the severity
 		b := make([]byte, 1000)
-		if err := daemon.SetReadDeadline(time.Now().Add(hang)); err != nil {
+		if err := daemon.SetReadDeadline(time.Now().Add(hangTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		n, err := daemon.Read(b)

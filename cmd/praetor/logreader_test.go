@@ -8,17 +8,17 @@ import (
 
 // The reader of the log may end before the agent, as journald does when it
 // restarts. Clients of the agent must not notice.
-func TestTheAgentOutlivesTheReaderOfItsLog(t *testing.T) {
+func TestAgentSurvivesLogReaderExit(t *testing.T) {
 	t.Parallel()
-	ip := ownAddrs(t, 1)[0]
+	ip := reserveAddrs(t, 1)[0]
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := &process{t: t, ip: ip, out: new(output), done: make(chan struct{})}
-	p.cmd = exec.Command(program(t), "agent", "-dev", "-bind="+ip, "-client="+ip)
+	p.cmd = exec.Command(binaryPath(t), "agent", "-dev", "-bind="+ip, "-client="+ip)
 	p.cmd.Stdout, p.cmd.Stderr = writer, writer
-	p.cmd.SysProcAttr = ownGroup()
+	p.cmd.SysProcAttr = processGroupAttr()
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -77,10 +77,10 @@ type streams struct {
 
 // The exit codes are those of Consul.
 const (
-	exitOK      = 0
-	exitFailed  = 1   // the command failed, or the command line is wrong
-	exitNothing = 2   // the command worked, but nothing matched
-	exitUnknown = 127 // the command does not exist
+	exitOK             = 0
+	exitFailed         = 1   // the command failed, or the command line is wrong
+	exitNegativeResult = 2   // the command worked, but nothing matched
+	exitUnknown        = 127 // the command does not exist
 )
 
 func main() {
@@ -101,11 +101,11 @@ func run(ctx context.Context, args []string, s streams) int {
 	case args[0] == "-v" || args[0] == "-version" || args[0] == "--version":
 		args = []string{"version"}
 	}
-	if cmd, rest, ok := find(args); ok {
+	if cmd, rest, ok := findCommand(args); ok {
 		return cmd.run(ctx, rest, s)
 	}
-	if name, why := absent(args); name != "" {
-		fmt.Fprintf(s.stderr, "praetor has no command %q: %s.\n", name, why)
+	if name, reason := findUnsupported(args); name != "" {
+		fmt.Fprintf(s.stderr, "praetor has no command %q: %s.\n", name, reason)
 		return exitUnknown
 	}
 	for words := min(2, len(args)); words > 0; words-- {
@@ -115,13 +115,13 @@ func run(ctx context.Context, args []string, s streams) int {
 		}
 	}
 	fmt.Fprintf(s.stderr, "praetor has no command %q.%s\nRun 'praetor help' for the list.\n",
-		args[0], didYouMean(args[0], topNames()))
+		args[0], didYouMean(args[0], topLevelNames()))
 	return exitUnknown
 }
 
-// find returns the command that the first arguments name, and the other
+// findCommand returns the command that the first arguments name, and the other
 // arguments.
-func find(args []string) (cmd command, rest []string, ok bool) {
+func findCommand(args []string) (cmd command, rest []string, ok bool) {
 	for _, cmd := range commands() {
 		words := strings.Fields(cmd.name)
 		if len(args) >= len(words) && slices.Equal(args[:len(words)], words) {
@@ -181,7 +181,7 @@ func overview() string {
 	for _, topic := range topics {
 		fmt.Fprintf(&b, "\n%s:\n", topic.title)
 		for _, name := range topic.names {
-			if cmd, _, ok := find([]string{name}); ok {
+			if cmd, _, ok := findCommand([]string{name}); ok {
 				fmt.Fprintf(&b, "  %-13s  %s\n", name, cmd.synopsis)
 			} else {
 				fmt.Fprintf(&b, "  %-13s  %s\n", name+" ...", groups[name])
@@ -203,8 +203,8 @@ func listCommands(group string) string {
 	return b.String()
 }
 
-// topNames returns the possible first words of a command.
-func topNames() []string {
+// topLevelNames returns the possible first words of a command.
+func topLevelNames() []string {
 	var names []string
 	for _, c := range commands() {
 		if first := strings.Fields(c.name)[0]; !slices.Contains(names, first) {

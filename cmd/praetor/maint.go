@@ -34,7 +34,7 @@ Without -enable and -disable it lists what is under maintenance.
 		reason := fs.String("reason", "", "a `text` for people; needs -enable")
 		service := fs.String("service", "", "the `ID` of a service; without it, the whole node")
 		return func(ctx context.Context, c *invocation) error {
-			if err := cmp.Or(noArguments(c), notEmpty(fs, "service")); err != nil {
+			if err := cmp.Or(noArguments(c), rejectEmptyFlags(fs, "service")); err != nil {
 				return err
 			}
 			switch {
@@ -50,11 +50,11 @@ Without -enable and -disable it lists what is under maintenance.
 			if err := c.client.Agent.Maintenance(ctx, *service, *enable, *reason); err != nil {
 				return err
 			}
-			now := map[bool]string{true: "enabled", false: "disabled"}[*enable]
+			status := map[bool]string{true: "enabled", false: "disabled"}[*enable]
 			if *service != "" {
-				fmt.Fprintf(c.stdout, "Service maintenance is now %s for %q\n", now, *service)
+				fmt.Fprintf(c.stdout, "Service maintenance is now %s for %q\n", status, *service)
 			} else {
-				fmt.Fprintf(c.stdout, "Node maintenance is now %s\n", now)
+				fmt.Fprintf(c.stdout, "Node maintenance is now %s\n", status)
 			}
 			return nil
 		}

@@ -59,7 +59,7 @@ func members(ctx context.Context, c *invocation, o membersOptions) error {
 	if err := noArguments(c); err != nil {
 		return err
 	}
-	wanted, err := regexp.Compile(o.status)
+	statusPattern, err := regexp.Compile(o.status)
 	if err != nil {
 		return usageError("-status: " + err.Error())
 	}
@@ -70,9 +70,9 @@ func members(ctx context.Context, c *invocation, o membersOptions) error {
 	if err != nil {
 		return err
 	}
-	list = slices.DeleteFunc(list, func(m api.Member) bool { return !wanted.MatchString(m.Status.String()) })
+	list = slices.DeleteFunc(list, func(m api.Member) bool { return !statusPattern.MatchString(m.Status.String()) })
 	if len(list) == 0 {
-		return errNothing
+		return errNegativeResult
 	}
 	slices.SortFunc(list, func(a, b api.Member) int { return cmp.Compare(a.Name, b.Name) })
 	rows := [][]string{{"Node", "Address", "Status", "Type", "Build", "Protocol", "DC"}}
@@ -82,13 +82,13 @@ func members(ctx context.Context, c *invocation, o membersOptions) error {
 	for _, m := range list {
 		row := []string{m.Name, net.JoinHostPort(m.Addr, strconv.Itoa(int(m.Port))), m.Status.String()}
 		if o.detailed {
-			row = append(row, pairs(m.Tags, ","))
+			row = append(row, formatPairs(m.Tags, ","))
 		} else {
 			row = append(row, memberType(m), releaseOf(m.Tags["build"]), fmt.Sprint(m.ProtocolCur), m.Tags["dc"])
 		}
 		rows = append(rows, row)
 	}
-	table(c.stdout, rows)
+	printTable(c.stdout, rows)
 	return nil
 }
 
@@ -131,14 +131,14 @@ one server of the other, at port 8302; all other servers follow.`,
 // portHint returns a hint for users who have given another port than that of
 // gossip, for example the HTTP port 8500.
 func portHint(addr string, wan bool) string {
-	usual := "8301"
+	defaultPort := "8301"
 	if wan {
-		usual = "8302"
+		defaultPort = "8302"
 	}
-	if _, port, err := net.SplitHostPort(addr); err != nil || port == usual {
+	if _, port, err := net.SplitHostPort(addr); err != nil || port == defaultPort {
 		return ""
 	}
-	return ". The port to join is that of gossip: " + usual + ", unless the agent there has another"
+	return ". The port to join is that of gossip: " + defaultPort + ", unless the agent there has another"
 }
 
 func join(ctx context.Context, c *invocation, wan bool) error {
@@ -149,12 +149,12 @@ func join(ctx context.Context, c *invocation, wan bool) error {
 	var failures []string
 	for _, addr := range c.args {
 		err := c.client.Agent.Join(ctx, addr, wan)
-		var answer *client.Error
+		var apiErr *client.Error
 		switch {
 		case err == nil:
 			joined++
-		case errors.As(err, &answer):
-			failures = append(failures, fmt.Sprintf("joining %s: %s%s", addr, answer.Message, portHint(addr, wan)))
+		case errors.As(err, &apiErr):
+			failures = append(failures, fmt.Sprintf("joining %s: %s%s", addr, apiErr.Message, portHint(addr, wan)))
 		default:
 			return err // the local agent does not answer, so the other addresses would fail too
 		}

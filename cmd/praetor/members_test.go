@@ -17,8 +17,8 @@ import (
 // serverNames are the servers of a cluster of three.
 var serverNames = []string{"s1", "s2", "s3"}
 
-// names returns the members with a status, by name.
-func names(p *process, query string, status api.MemberStatus) (list []string) {
+// memberNames returns the members with a status, by name.
+func memberNames(p *process, query string, status api.MemberStatus) (list []string) {
 	p.t.Helper()
 	for _, m := range get[[]api.Member](p, "/v1/agent/members"+query) {
 		if m.Status == status {
@@ -28,30 +28,30 @@ func names(p *process, query string, status api.MemberStatus) (list []string) {
 	return list
 }
 
-// lists waits until the agent lists exactly these members with a status.
-func (p *process) lists(query string, status api.MemberStatus, want ...string) {
+// awaitMembers waits until the agent lists exactly these members with a status.
+func (p *process) awaitMembers(query string, status api.MemberStatus, want ...string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
-		if got := names(p, query, status); !slices.Equal(got, want) {
+		if got := memberNames(p, query, status); !slices.Equal(got, want) {
 			return fmt.Sprintf("%s sees %v as %v, want %v", p.ip, got, status, want)
 		}
 		return ""
 	})
 }
 
-func TestMembersShowWhoIsThere(t *testing.T) {
+func TestMembersListsAllAgents(t *testing.T) {
 	t.Parallel()
-	ps := cluster(t, 3)
-	client := clientOf(t, ps[0].ip).ready()
-	all := names(ps[0], "", api.MemberAlive)
+	ps := startCluster(t, 3)
+	client := startClient(t, ps[0].ip).ready()
+	all := memberNames(ps[0], "", api.MemberAlive)
 	eventually(t, func() string {
-		all = names(ps[0], "", api.MemberAlive)
+		all = memberNames(ps[0], "", api.MemberAlive)
 		if len(all) != 4 {
 			return fmt.Sprint(all)
 		}
 		return ""
 	})
-	client.lists("", api.MemberAlive, all...)
+	client.awaitMembers("", api.MemberAlive, all...)
 
 	out, _, code := cli(t, "members", "-http-addr="+client.ip+":8500", "-detailed")
 	for _, want := range []string{"role=consul", "role=node", "dc=dc1", "port=8300", "build=", "id="} {
@@ -67,7 +67,7 @@ func TestMembersShowWhoIsThere(t *testing.T) {
 		t.Errorf("members -status=failed: exit %d, want 2: nothing matches", code)
 	}
 	var raw []map[string]any
-	if err := json.Unmarshal([]byte(client.must(200, "GET", "/v1/agent/members", "").body), &raw); err != nil {
+	if err := json.Unmarshal([]byte(client.mustDo(200, "GET", "/v1/agent/members", "").body), &raw); err != nil {
 		t.Fatal(err)
 	}
 	for _, field := range []string{"Name", "Addr", "Port", "Tags", "Status", "ProtocolMin", "ProtocolMax", "ProtocolCur", "DelegateMin", "DelegateMax", "DelegateCur"} {
@@ -86,15 +86,15 @@ func TestMembersShowWhoIsThere(t *testing.T) {
 		t.Errorf("members do not tell release %s:\n%s", version, out)
 	}
 	// A client is in no pool between datacenters, and says so as Consul does.
-	if a := client.must(200, "GET", "/v1/agent/members?wan=1", ""); strings.TrimSpace(a.body) != "[]" {
+	if a := client.mustDo(200, "GET", "/v1/agent/members?wan=1", ""); strings.TrimSpace(a.body) != "[]" {
 		t.Errorf("WAN members of a client: %s", a.body)
 	}
 }
 
 func TestForceLeaveAndPrune(t *testing.T) {
 	t.Parallel()
-	ps := cluster(t, 3)
-	client := clientOf(t, ps[0].ip).ready()
+	ps := startCluster(t, 3)
+	client := startClient(t, ps[0].ip).ready()
 	forceLeave := func(args ...string) (string, int) {
 		_, stderr, code := cli(t, append([]string{"force-leave", "-http-addr=" + ps[1].ip + ":8500"}, args...)...)
 		return stderr, code
@@ -105,7 +105,7 @@ func TestForceLeaveAndPrune(t *testing.T) {
 		}
 		return ""
 	})
-	ps[1].lists("", api.MemberAlive, append([]string{"client"}, serverNames...)...)
+	ps[1].awaitMembers("", api.MemberAlive, append([]string{"client"}, serverNames...)...)
 	if text, code := forceLeave("nobody"); code != 1 || !strings.Contains(text, "no member") {
 		t.Errorf("force-leave nobody: exit %d, %s", code, text)
 	}
@@ -113,12 +113,12 @@ func TestForceLeaveAndPrune(t *testing.T) {
 		t.Errorf("force-leave of a live member: exit %d, %s", code, text)
 	}
 	client.kill()
-	ps[1].lists("", api.MemberFailed, "client")
+	ps[1].awaitMembers("", api.MemberFailed, "client")
 	if text, code := forceLeave("client"); code != 0 {
 		t.Fatalf("force-leave: exit %d, %s", code, text)
 	}
 	for _, p := range ps {
-		p.lists("", api.MemberLeft, "client")
+		p.awaitMembers("", api.MemberLeft, "client")
 	}
 	eventually(t, func() string {
 		if a, _ := ps[1].do("GET", "/v1/catalog/node/client", ""); strings.TrimSpace(a.body) != "null" {
@@ -130,20 +130,20 @@ func TestForceLeaveAndPrune(t *testing.T) {
 		t.Fatalf("force-leave -prune: exit %d, %s", code, text)
 	}
 	for _, p := range ps {
-		p.lists("", api.MemberLeft)
+		p.awaitMembers("", api.MemberLeft)
 	}
 	if text, code := forceLeave("client"); code != 1 || !strings.Contains(text, "no member") {
 		t.Errorf("force-leave of one that was pruned: exit %d, %s", code, text)
 	}
 	client.run() // a pruned member may come back
-	ps[2].lists("", api.MemberAlive, append([]string{"client"}, serverNames...)...)
+	ps[2].awaitMembers("", api.MemberAlive, append([]string{"client"}, serverNames...)...)
 }
 
 func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 	t.Parallel()
-	ps := cluster(t, 3)
-	client := clientOf(t, ps[0].ip).ready()
-	client.must(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Tags": ["v2"]}`)
+	ps := startCluster(t, 3)
+	client := startClient(t, ps[0].ip).ready()
+	client.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Tags": ["v2"]}`)
 	fire := func(args ...string) string {
 		out, stderr, code := cli(t, append([]string{"event", "-http-addr=" + ps[2].ip + ":8500"}, args...)...)
 		id, ok := strings.CutPrefix(out, "Event ID: ")
@@ -156,7 +156,7 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 		return get[[]api.UserEvent](p, "/v1/event/list?name="+name)
 	}
 	eventually(t, func() string {
-		if got := names(ps[2], "", api.MemberAlive); len(got) != 4 {
+		if got := memberNames(ps[2], "", api.MemberAlive); len(got) != 4 {
 			return fmt.Sprint(got)
 		}
 		return ""
@@ -179,8 +179,8 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 		}
 	}
 	// A watch: the list at its index, and the next one.
-	index := client.must(200, "GET", "/v1/event/list", "").header.Get("X-Consul-Index")
-	next := make(chan answer)
+	index := client.mustDo(200, "GET", "/v1/event/list", "").header.Get("X-Consul-Index")
+	next := make(chan response)
 	go func() {
 		a, _ := client.do("GET", "/v1/event/list?wait=100s&index="+index, "")
 		next <- a
@@ -201,15 +201,15 @@ func TestEventsReachOnlyMatchingAgents(t *testing.T) {
 // of a cluster never accepts an agent of another datacenter.
 func TestServersOfTwoDatacentersShareTheWANPool(t *testing.T) {
 	t.Parallel()
-	ips := ownAddrs(t, 2)
-	server := func(i int, dc string, more ...string) *process {
-		return start(t, ips[i], append([]string{"-server", "-bootstrap", "-node=s", quickWAN, "-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, more...)...)
+	ips := reserveAddrs(t, 2)
+	server := func(i int, dc string, extraArgs ...string) *process {
+		return start(t, ips[i], append([]string{"-server", "-bootstrap", "-node=s", fastWANGossip, "-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, extraArgs...)...)
 	}
 	east := server(0, "east").ready()
 	west := server(1, "west", "-retry-join-wan="+ips[0]).ready()
 	for _, p := range []*process{east, west} {
-		p.lists("?wan=1", api.MemberAlive, "s.east", "s.west")
-		p.lists("", api.MemberAlive, "s")
+		p.awaitMembers("?wan=1", api.MemberAlive, "s.east", "s.west")
+		p.awaitMembers("", api.MemberAlive, "s")
 	}
 	out, _, code := cli(t, "members", "-wan", "-http-addr="+west.ip+":8500")
 	if code != 0 || !strings.Contains(out, "s.east") || !strings.Contains(out, east.ip+":8302") || !strings.Contains(out, "server") {
@@ -218,15 +218,15 @@ func TestServersOfTwoDatacentersShareTheWANPool(t *testing.T) {
 	if a, err := west.do("PUT", "/v1/agent/join/"+east.ip, ""); err != nil || a.status == 200 {
 		t.Errorf("the LAN pools of two datacenters were joined: %v %+v", err, a)
 	}
-	west.must(200, "PUT", "/v1/agent/join/"+east.ip+"?wan=1", "")
+	west.mustDo(200, "PUT", "/v1/agent/join/"+east.ip+"?wan=1", "")
 
 	// A server that is killed and pruned disappears there too.
 	west.kill()
-	east.lists("?wan=1", api.MemberFailed, "s.west")
-	east.must(200, "PUT", "/v1/agent/force-leave/s.west?prune", "")
-	east.lists("?wan=1", api.MemberFailed)
+	east.awaitMembers("?wan=1", api.MemberFailed, "s.west")
+	east.mustDo(200, "PUT", "/v1/agent/force-leave/s.west?prune", "")
+	east.awaitMembers("?wan=1", api.MemberFailed)
 	// Its data directory has the servers to join.
 	west.args = slices.DeleteFunc(west.args, func(a string) bool { return strings.HasPrefix(a, "-retry-join-wan") })
 	west.run()
-	east.lists("?wan=1", api.MemberAlive, "s.east", "s.west")
+	east.awaitMembers("?wan=1", api.MemberAlive, "s.east", "s.west")
 }

@@ -17,7 +17,7 @@ func checkServers(ctx context.Context, c *invocation) error {
 		return err
 	}
 	if len(servers) == 0 {
-		return errNothing
+		return errNegativeResult
 	}
 	slices.SortFunc(servers, func(a, b api.ServerReach) int { return strings.Compare(a.Node, b.Node) })
 	rows := [][]string{{"Node", "Status", "Gossip (UDP)", "Gossip (TCP)", "Requests (TCP)"}}
@@ -34,14 +34,14 @@ func checkServers(ctx context.Context, c *invocation) error {
 		}
 		rows = append(rows, row)
 	}
-	table(c.stdout, rows)
+	printTable(c.stdout, rows)
 	if len(advice) == 0 {
 		return nil
 	}
-	return fmt.Errorf(unreached, strings.Join(advice, "\n  "))
+	return fmt.Errorf(unreachableFormat, strings.Join(advice, "\n  "))
 }
 
-const unreached = `not every server is reached:
+const unreachableFormat = `not every server is reached:
   %s
 If these servers run, open the ports in the firewalls on the way. If the ports
 are open, a server listens on another address than it advertises (-bind,

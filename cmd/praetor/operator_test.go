@@ -15,10 +15,10 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// newcomer starts one more server of a cluster.
-func newcomer(t testing.TB, ip, name string, known *process) *process {
+// addServer starts one more server of a cluster.
+func addServer(t testing.TB, ip, name string, seed *process) *process {
 	t.Helper()
-	return start(t, ip, "-server", "-node="+name, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+known.ip)
+	return start(t, ip, "-server", "-node="+name, "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+seed.ip)
 }
 
 // voters returns the names of the voters, as the process sees them.
@@ -32,8 +32,8 @@ func voters(p *process) (names []string) {
 	return names
 }
 
-// becomes waits until the voters are those.
-func becomes(t testing.TB, p *process, names ...string) {
+// awaitVoters waits until the voters are those.
+func awaitVoters(t testing.TB, p *process, names ...string) {
 	t.Helper()
 	eventually(t, func() string {
 		if got := voters(p); !slices.Equal(got, names) {
@@ -58,8 +58,8 @@ func (w *writer) longestWaits() (waits []time.Duration) {
 	return waits
 }
 
-// more waits until the writer has done n more writes.
-func (w *writer) more(t testing.TB, n int64) {
+// awaitWrites waits until the writer has done n more writes.
+func (w *writer) awaitWrites(t testing.TB, n int64) {
 	t.Helper()
 	before := w.count.Load()
 	eventually(t, func() string {
@@ -70,9 +70,9 @@ func (w *writer) more(t testing.TB, n int64) {
 	})
 }
 
-// handedOver reports whether a stopped server has told another one to start an
+// transferredLeadership reports whether a stopped server has told another one to start an
 // election. A leader must at least have tried.
-func handedOver(t *testing.T, stopped *process, others []*process) bool {
+func transferredLeadership(t *testing.T, stopped *process, others []*process) bool {
 	t.Helper()
 	out := stopped.out.String()
 	if !strings.Contains(out, "transfers the leadership to ") {
@@ -82,7 +82,7 @@ func handedOver(t *testing.T, stopped *process, others []*process) bool {
 		return false
 	}
 	return slices.ContainsFunc(others, func(p *process) bool {
-		return strings.Contains(p.out.String(), "is told by "+stopped.option("node")+" to campaign")
+		return strings.Contains(p.out.String(), "is told by "+stopped.flagValue("node")+" to campaign")
 	})
 }
 
@@ -95,36 +95,36 @@ func handedOver(t *testing.T, stopped *process, others []*process) bool {
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts the leader")
-	ps := cluster(t, 3, slowElections)
+	ps := startCluster(t, 3, slowElections)
 	var writers []*writer
 	for range testdepth.Pick(2, 2, 8) {
 		writers = append(writers, startWriter(ps))
 	}
 	w := writers[0]
 	var gaps []time.Duration
-	handovers := 0
+	transfers := 0
 	for range rounds(1, 4) {
 		for i := range 3 { // the leader is the last one
-			leader := leaderOf(t, ps)
+			leader := awaitLeader(t, ps)
 			p := leader
 			if i < 2 {
 				p = except(ps, leader)[i]
 			}
-			w.more(t, 20)
-			at := time.Now()
+			w.awaitWrites(t, 20)
+			stopped := time.Now()
 			p.signal(syscall.SIGTERM)
-			gaps = append(gaps, w.gap(t, at))
-			if code := p.exit(); code != 0 {
+			gaps = append(gaps, w.gap(t, stopped))
+			if code := p.wait(); code != 0 {
 				t.Errorf("%s ended with %d", p.ip, code)
 			}
-			if handedOver(t, p, except(ps, p)) {
-				handovers++
+			if transferredLeadership(t, p, except(ps, p)) {
+				transfers++
 			}
 			p.run()
 			p.ready()
 		}
 	}
-	if handovers == 0 {
+	if transfers == 0 {
 		t.Error("of the leaders that were stopped, none told another server to campaign")
 	}
 	var waits []time.Duration
@@ -135,7 +135,7 @@ func TestRollingRestart(t *testing.T) {
 	slices.Sort(waits)
 	slices.Reverse(waits)
 	t.Logf("%d restarts, %d handovers: to the next accepted write: median %v, longest %v; longest waits of any write: %v",
-		len(gaps), handovers, median(gaps), gaps[len(gaps)-1].Round(time.Millisecond), waits[:3])
+		len(gaps), transfers, median(gaps), gaps[len(gaps)-1].Round(time.Millisecond), waits[:3])
 }
 
 // TestLeadershipIsTransferredUnderWrites transfers the leadership again and
@@ -143,15 +143,15 @@ func TestRollingRestart(t *testing.T) {
 func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "transfers leadership")
-	ps := cluster(t, 3)
+	ps := startCluster(t, 3)
 	w := startWriter(ps)
 	for i := range rounds(3, 6) {
-		w.more(t, 20)
-		to := ps[i%3]
-		if out, errs, code := cli(t, "operator", "raft", "transfer-leader", "-id="+idOf(to), "-http-addr="+ps[(i+1)%3].ip+":8500"); code != 0 || out != "Success\n" {
+		w.awaitWrites(t, 20)
+		target := ps[i%3]
+		if out, errs, code := cli(t, "operator", "raft", "transfer-leader", "-id="+idOf(target), "-http-addr="+ps[(i+1)%3].ip+":8500"); code != 0 || out != "Success\n" {
 			t.Fatalf("exit %d: %s%s", code, out, errs)
 		}
-		if l := leaderOf(t, []*process{to}); l != to {
+		if l := awaitLeader(t, []*process{target}); l != target {
 			t.Errorf("%s leads", l.ip)
 		}
 	}
@@ -159,31 +159,31 @@ func TestLeadershipIsTransferredUnderWrites(t *testing.T) {
 	t.Logf("longest waits of any write: %v", w.longestWaits()[:3])
 }
 
-// TestServersComeAndGoUnderWrites adds a fourth and a fifth server, removes
+// TestMembershipChangesUnderWrites adds a fourth and a fifth server, removes
 // one, replaces the leader, and replaces a dead server, while clients write.
-func TestServersComeAndGoUnderWrites(t *testing.T) {
+func TestMembershipChangesUnderWrites(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "the leader leaves")
-	ps := cluster(t, 3)
-	ips := ownAddrs(t, 2)
+	ps := startCluster(t, 3)
+	ips := reserveAddrs(t, 2)
 	w := startWriter(ps)
-	ps[0].must(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
-	four, five := newcomer(t, ips[0], "s4", ps[0]), newcomer(t, ips[1], "s5", ps[0])
-	becomes(t, ps[0], "s1", "s2", "s3", "s4", "s5")
-	w.more(t, 20)
+	ps[0].mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
+	four, five := addServer(t, ips[0], "s4", ps[0]), addServer(t, ips[1], "s5", ps[0])
+	awaitVoters(t, ps[0], "s1", "s2", "s3", "s4", "s5")
+	w.awaitWrites(t, 20)
 
 	four.signal(syscall.SIGTERM) // it does not leave, so it must be removed
-	four.exit()
-	ps[1].must(200, "DELETE", "/v1/operator/raft/peer?address="+four.ip+":8300", "")
-	becomes(t, ps[0], "s1", "s2", "s3", "s5")
-	w.more(t, 20)
+	four.wait()
+	ps[1].mustDo(200, "DELETE", "/v1/operator/raft/peer?address="+four.ip+":8300", "")
+	awaitVoters(t, ps[0], "s1", "s2", "s3", "s5")
+	w.awaitWrites(t, 20)
 
 	all := append(slices.Clone(ps), five)
-	old := leaderOf(t, all)
+	old := awaitLeader(t, all)
 	if out, errs, code := cli(t, "leave", "-http-addr="+old.ip+":8500"); code != 0 {
 		t.Fatalf("exit %d: %s%s", code, out, errs)
 	}
-	old.exit()
+	old.wait()
 	alive := except(all, old)
 	eventually(t, func() string {
 		if got := voters(alive[0]); len(got) != 3 {
@@ -202,16 +202,16 @@ func TestServersComeAndGoUnderWrites(t *testing.T) {
 	if slices.Contains(ps, old) {
 		old.run() // for verify
 	}
-	w.more(t, 20)
+	w.awaitWrites(t, 20)
 	w.verify(t)
 }
 
 // When a new server has joined, the autopilot removes a dead one.
-func TestANewServerReplacesADeadOne(t *testing.T) {
+func TestNewServerReplacesDeadServer(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills a server that may be the leader")
-	ps := cluster(t, 3)
-	ps[0].must(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
+	ps := startCluster(t, 3)
+	ps[0].mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"ServerStabilizationTime": "1s"}`)
 	eventually(t, func() string {
 		if a, err := ps[0].do("GET", "/v1/operator/autopilot/health", ""); err != nil || a.status != 200 {
 			return fmt.Sprint("not healthy: ", err, a.body)
@@ -226,8 +226,8 @@ func TestANewServerReplacesADeadOne(t *testing.T) {
 		}
 		return ""
 	})
-	newcomer(t, ownAddrs(t, 1)[0], "s4", ps[0])
-	becomes(t, ps[0], "s1", "s2", "s4")
+	addServer(t, reserveAddrs(t, 1)[0], "s4", ps[0])
+	awaitVoters(t, ps[0], "s1", "s2", "s4")
 	out, _, code := cli(t, "operator", "raft", "list-peers", "-http-addr="+ps[1].ip+":8500")
 	if code != 0 || strings.Count(out, "follower") != 2 || strings.Contains(out, "s3") {
 		t.Errorf("exit %d:\n%s", code, out)
@@ -239,7 +239,7 @@ func TestANewServerReplacesADeadOne(t *testing.T) {
 func TestRestartFromASnapshot(t *testing.T) {
 	t.Parallel()
 	testdepth.SkipUnlessFull(t, "writes 120 MB to fill a log segment")
-	ip, dir := ownAddrs(t, 1)[0], t.TempDir()
+	ip, dir := reserveAddrs(t, 1)[0], t.TempDir()
 	p := start(t, ip, "-server", "-bootstrap", "-node=lone", "-bind="+ip, "-client="+ip, "-data-dir="+dir).ready()
 	const writes = 20_000 // server.DefaultSnapshotEntries is 16,384
 	const bytes = 6_000   // so that a segment of 64 MiB is full long before that
@@ -249,7 +249,7 @@ func TestRestartFromASnapshot(t *testing.T) {
 		return list
 	}
 	first := files("*.wal")[0]
-	client := pooled(16)
+	client := pooledClient(16)
 	var clients sync.WaitGroup
 	for c := range 16 {
 		clients.Go(func() {
@@ -270,13 +270,13 @@ func TestRestartFromASnapshot(t *testing.T) {
 	})
 	p.kill()
 	p.run()
-	at := time.Now()
+	restarted := time.Now()
 	p.ready()
 	if keys := get[[]string](p, "/v1/kv/fill/?keys"); len(keys) != writes {
 		t.Errorf("%d of %d keys are there", len(keys), writes)
 	}
-	t.Logf("ready %v after the start", time.Since(at).Round(time.Millisecond))
-	if got := p.must(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").body; len(got) < bytes || !strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
+	t.Logf("ready %v after the start", time.Since(restarted).Round(time.Millisecond))
+	if got := p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/fill/%06d?raw", writes-1), "").body; len(got) < bytes || !strings.HasPrefix(got, fmt.Sprintf("%d.", writes-1)) {
 		t.Errorf("the last key has %d bytes", len(got))
 	}
 }
@@ -293,12 +293,12 @@ func lastIndex(p *process) int {
 func TestRestoreIsAllOrNothing(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "kills the leader")
-	ps := cluster(t, 3)
+	ps := startCluster(t, 3)
 	const keys = 40 // of 500 kB each, so that the state is sent in about 20 parts
 	write := func(value string) {
-		leader := leaderOf(t, ps)
+		leader := awaitLeader(t, ps)
 		for i := range keys {
-			leader.must(200, "PUT", fmt.Sprintf("/v1/kv/r/%02d", i), value)
+			leader.mustDo(200, "PUT", fmt.Sprintf("/v1/kv/r/%02d", i), value)
 		}
 	}
 	write(strings.Repeat("then", 125_000))
@@ -309,12 +309,12 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 	outcomes := map[string]int{}
 	for _, round := range testdepth.Pick(nil, []int{2}, []int{0, 1, 2, 3, 4, 5, 6, 7}) {
 		write("now")
-		leader := leaderOf(t, ps)
-		asked := except(ps, leader)[0]
+		leader := awaitLeader(t, ps)
+		follower := except(ps, leader)[0]
 		before := lastIndex(leader)
 		code := make(chan int, 1)
 		go func() {
-			_, _, c := cli(t, "snapshot", "restore", "-http-addr="+asked.ip+":8500", file)
+			_, _, c := cli(t, "snapshot", "restore", "-http-addr="+follower.ip+":8500", file)
 			code <- c
 		}()
 		eventually(t, func() string {
@@ -331,7 +331,7 @@ func TestRestoreIsAllOrNothing(t *testing.T) {
 			p.ready()
 			state := ""
 			for i := range keys {
-				state += p.must(200, "GET", fmt.Sprintf("/v1/kv/r/%02d?raw", i), "").body[:3]
+				state += p.mustDo(200, "GET", fmt.Sprintf("/v1/kv/r/%02d?raw", i), "").body[:3]
 			}
 			switch {
 			case state != strings.Repeat("the", keys) && state != strings.Repeat("now", keys):

@@ -59,22 +59,22 @@ given stays. If somebody else changes it at the same time, this one fails.
 		// Each option adds a function that changes one setting. They run after
 		// the current configuration was read, so all other settings stay.
 		var changes []func(*api.AutopilotConfiguration)
-		set(fs, &changes, "cleanup-dead-servers", "take servers out that failed: when another has taken their\nplace, or after 10 minutes. `true or false`",
+		autopilotFlag(fs, &changes, "cleanup-dead-servers", "take servers out that failed: when another has taken their\nplace, or after 10 minutes. `true or false`",
 			strconv.ParseBool, func(c *api.AutopilotConfiguration, v bool) { c.CleanupDeadServers = v })
-		set(fs, &changes, "last-contact-threshold", "how long ago the leader may have heard a healthy server,\na `duration`",
+		autopilotFlag(fs, &changes, "last-contact-threshold", "how long ago the leader may have heard a healthy server,\na `duration`",
 			time.ParseDuration, func(c *api.AutopilotConfiguration, v time.Duration) { c.LastContactThreshold = api.Duration(v) })
-		set(fs, &changes, "max-trailing-logs", "how `many` log entries a healthy server may be behind",
+		autopilotFlag(fs, &changes, "max-trailing-logs", "how `many` log entries a healthy server may be behind",
 			parsePositive, func(c *api.AutopilotConfiguration, v uint64) { c.MaxTrailingLogs = v })
-		set(fs, &changes, "min-quorum", "take no server out unless so `many` healthy ones are left",
+		autopilotFlag(fs, &changes, "min-quorum", "take no server out unless so `many` healthy ones are left",
 			parseNumber, func(c *api.AutopilotConfiguration, v uint64) { c.MinQuorum = v })
-		set(fs, &changes, "server-stabilization-time", "how long a new server must be healthy before it gets a\nvote, a `duration`",
+		autopilotFlag(fs, &changes, "server-stabilization-time", "how long a new server must be healthy before it gets a\nvote, a `duration`",
 			time.ParseDuration, func(c *api.AutopilotConfiguration, v time.Duration) { c.ServerStabilizationTime = api.Duration(v) })
 		return func(ctx context.Context, c *invocation) error { return autopilotSet(ctx, c, changes) }
 	},
 }
 
-// set declares an option that changes a configuration.
-func set[T any](fs *flag.FlagSet, changes *[]func(*api.AutopilotConfiguration), name, usage string,
+// autopilotFlag declares an option that changes a configuration.
+func autopilotFlag[T any](fs *flag.FlagSet, changes *[]func(*api.AutopilotConfiguration), name, usage string,
 	parse func(string) (T, error), assign func(*api.AutopilotConfiguration, T)) {
 	fs.Func(name, usage, func(s string) error {
 		v, err := parse(s)
@@ -157,7 +157,7 @@ func autopilotHealth(ctx context.Context, c *invocation, asJSON bool) error {
 		printHealth(c, h)
 	}
 	if err == nil && !h.Healthy {
-		return errNothing
+		return errNegativeResult
 	}
 	return err
 }
@@ -179,7 +179,7 @@ func printHealth(c *invocation, h api.OperatorHealth) {
 			s.StableSince.Format(time.RFC3339),
 		})
 	}
-	table(c.stdout, rows)
+	printTable(c.stdout, rows)
 }
 
 var autopilotStateCommand = command{

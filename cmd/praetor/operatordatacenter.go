@@ -51,7 +51,7 @@ The status is "removed" if all servers have left. The name stays reserved.`,
 					add(k, "waiting")
 				}
 			}
-			table(c.stdout, rows)
+			printTable(c.stdout, rows)
 			return nil
 		}
 	},

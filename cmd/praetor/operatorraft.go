@@ -46,7 +46,7 @@ func raftListPeers(ctx context.Context, c *invocation, stale bool) error {
 		}
 		rows = append(rows, []string{s.Node, s.ID, s.Address, state, strconv.FormatBool(s.Voter), s.ProtocolVersion})
 	}
-	table(c.stdout, rows)
+	printTable(c.stdout, rows)
 	return nil
 }
 
@@ -111,7 +111,7 @@ A server that is stopped in good order does this by itself.`,
 	options: func(fs *flag.FlagSet) action {
 		id := fs.String("id", "", "the `ID` of the server that shall lead")
 		return func(ctx context.Context, c *invocation) error {
-			if err := cmp.Or(noArguments(c), notEmpty(fs, "id")); err != nil {
+			if err := cmp.Or(noArguments(c), rejectEmptyFlags(fs, "id")); err != nil {
 				return err
 			}
 			if err := c.client.Operator.TransferLeader(ctx, *id); err != nil {

@@ -67,7 +67,7 @@ To cancel before the start, remove raft/peers.json from the data directory.
 			if showLog(c, r); *show {
 				return nil
 			}
-			return recoverAlone(c, r, *yes)
+			return recoverAsSoleVoter(c, r, *yes)
 		}
 	},
 }
@@ -79,16 +79,16 @@ func showLog(c *invocation, r *agent.Recovery) {
 	fmt.Fprintf(c.stdout, "The log ends at index %d in term %d. Its servers are:\n", r.Last.Index, r.Last.Term)
 	var rows [][]string
 	for _, p := range slices.Concat(r.Members.Voters, r.Members.Learners) {
-		what := "is taken out"
+		note := "is taken out"
 		if p.ID == r.ID {
-			what = "this server"
+			note = "this server"
 		}
-		rows = append(rows, []string{string(p.ID), p.Addr, what})
+		rows = append(rows, []string{string(p.ID), p.Addr, note})
 	}
-	table(c.stdout, rows)
+	printTable(c.stdout, rows)
 }
 
-func recoverAlone(c *invocation, r *agent.Recovery, confirmed bool) error {
+func recoverAsSoleVoter(c *invocation, r *agent.Recovery, confirmed bool) error {
 	if !confirmed {
 		fmt.Fprint(c.stdout, "Make this server a cluster of its own? Type yes: ")
 		line, _ := bufio.NewReader(c.stdin).ReadString('\n')
@@ -96,7 +96,7 @@ func recoverAlone(c *invocation, r *agent.Recovery, confirmed bool) error {
 			return fmt.Errorf("not confirmed: nothing was changed")
 		}
 	}
-	if err := r.Alone(); err != nil {
+	if err := r.MakeSoleVoter(); err != nil {
 		return err
 	}
 	fmt.Fprintln(c.stdout, "This server is the only one of its cluster. Start it now.")

@@ -31,15 +31,15 @@ Counts what the catalog holds.
 			}
 			rows := [][]string{{"Datacenter", "Nodes", "Services", "Instances"}}
 			for _, name := range names {
-				answer, err := c.client.Operator.Usage(ctx, name)
+				resp, err := c.client.Operator.Usage(ctx, name)
 				if err != nil {
 					return err
 				}
-				for dc, u := range answer.Usage { // there is one
+				for dc, u := range resp.Usage { // there is one
 					rows = append(rows, []string{dc, fmt.Sprint(u.Nodes), fmt.Sprint(u.Services), fmt.Sprint(u.ServiceInstances)})
 				}
 			}
-			table(c.stdout, rows)
+			printTable(c.stdout, rows)
 			return nil
 		}
 	},

@@ -15,10 +15,10 @@ import (
 // tests are not its children. The system makes this process the parent of
 // orphans, like process 1.
 func TestWatchLeavesNoZombies(t *testing.T) {
-	const alone = "PRAETOR_TEST_ALONE"
-	if os.Getenv(alone) == "" {
+	const subprocessEnv = "PRAETOR_TEST_ALONE"
+	if os.Getenv(subprocessEnv) == "" {
 		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-		cmd.Env = append(os.Environ(), alone+"=1")
+		cmd.Env = append(os.Environ(), subprocessEnv+"=1")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
 		}
@@ -32,7 +32,7 @@ func TestWatchLeavesNoZombies(t *testing.T) {
 	run := func(line string) string {
 		out := new(bytes.Buffer)
 		c := &invocation{args: []string{"/bin/sh", "-c", line}, streams: streams{stdout: out, stderr: os.Stderr}}
-		if err := (watchOptions{}).handle(t.Context(), c, view{}); err != nil {
+		if err := (watchOptions{}).handle(t.Context(), c, watchState{}); err != nil {
 			t.Fatal(err)
 		}
 		return strings.TrimSpace(out.String())

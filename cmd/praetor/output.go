@@ -11,8 +11,8 @@ import (
 	"text/tabwriter"
 )
 
-// table prints rows in columns, two spaces apart.
-func table(w io.Writer, rows [][]string) {
+// printTable prints rows in columns, two spaces apart.
+func printTable(w io.Writer, rows [][]string) {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		fmt.Fprintln(tw, strings.Join(row, "\t"))
@@ -43,8 +43,8 @@ func printJSON(w io.Writer, v any) error {
 	return err
 }
 
-// pairs formats a map as "a=1,b=2", sorted by key.
-func pairs(m map[string]string, separator string) string {
+// formatPairs formats a map as "a=1,b=2", sorted by key.
+func formatPairs(m map[string]string, separator string) string {
 	var list []string
 	for _, k := range slices.Sorted(maps.Keys(m)) {
 		list = append(list, k+"="+m[k])

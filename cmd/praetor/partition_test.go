@@ -30,53 +30,53 @@ func newLAN(t *testing.T, n int) (*lan, []string) {
 	var net string
 	for i := 1; net == ""; i++ { // the process that has created the bridge owns the network
 		l.prefix = fmt.Sprintf("praetor%d", i)
-		out, err := ip("link", "add", l.prefix, "type", "bridge")
+		out, err := runIP("link", "add", l.prefix, "type", "bridge")
 		if err == nil {
 			net = fmt.Sprintf("10.213.%d", i)
 		} else if i == 250 || !strings.Contains(out, "File exists") {
 			t.Skipf("cannot make a network: %v: %s", err, out)
 		}
 	}
-	t.Cleanup(func() { ip("link", "del", l.prefix) })
-	l.must("addr", "add", net+".254/24", "dev", l.prefix)
-	l.must("link", "set", l.prefix, "up")
+	t.Cleanup(func() { runIP("link", "del", l.prefix) })
+	l.mustRunIP("addr", "add", net+".254/24", "dev", l.prefix)
+	l.mustRunIP("link", "set", l.prefix, "up")
 	ips := make([]string, n)
 	for i := range ips {
 		host, cable := l.host(i), l.cable(i)
 		ips[i] = fmt.Sprintf("%s.%d", net, i+1)
-		l.must("netns", "add", host)
+		l.mustRunIP("netns", "add", host)
 		t.Cleanup(func() {
-			ip("link", "del", cable) // goes at once, while the namespace takes its time
-			ip("netns", "del", host)
+			runIP("link", "del", cable) // goes at once, while the namespace takes its time
+			runIP("netns", "del", host)
 		})
-		l.must("link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", host)
-		l.must("link", "set", cable, "master", l.prefix, "up")
+		l.mustRunIP("link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", host)
+		l.mustRunIP("link", "set", cable, "master", l.prefix, "up")
 		for _, args := range [][]string{{"addr", "add", ips[i] + "/24", "dev", "eth0"}, {"link", "set", "eth0", "up"}, {"link", "set", "lo", "up"}} {
-			l.must(append([]string{"-n", host}, args...)...)
+			l.mustRunIP(append([]string{"-n", host}, args...)...)
 		}
 	}
 	return l, ips
 }
 
-func ip(args ...string) (string, error) {
+func runIP(args ...string) (string, error) {
 	out, err := exec.Command("ip", args...).CombinedOutput()
 	return string(out), err
 }
 
-func (l *lan) must(args ...string) {
+func (l *lan) mustRunIP(args ...string) {
 	l.t.Helper()
-	if out, err := ip(args...); err != nil {
+	if out, err := runIP(args...); err != nil {
 		l.t.Fatalf("ip %s: %v: %s", strings.Join(args, " "), err, out)
 	}
 }
 
 func (l *lan) host(i int) string  { return fmt.Sprintf("%s.%d", l.prefix, i+1) }
 func (l *lan) cable(i int) string { return fmt.Sprintf("%s.%d", l.prefix, i+1) }
-func (l *lan) pull(i int)         { l.must("link", "set", l.cable(i), "down") }
-func (l *lan) plug(i int)         { l.must("link", "set", l.cable(i), "up") }
+func (l *lan) unplug(i int)       { l.mustRunIP("link", "set", l.cable(i), "down") }
+func (l *lan) plug(i int)         { l.mustRunIP("link", "set", l.cable(i), "up") }
 
-// clusterOn starts a server on each host.
-func clusterOn(t *testing.T, l *lan, ips []string) []*process {
+// startClusterOnLAN starts a server on each host.
+func startClusterOnLAN(t *testing.T, l *lan, ips []string) []*process {
 	t.Helper()
 	ps := make([]*process, len(ips))
 	for i, addr := range ips {
@@ -91,23 +91,23 @@ func clusterOn(t *testing.T, l *lan, ips []string) []*process {
 	return ps
 }
 
-// accepted waits until one of the servers accepts a write, and returns how long
+// awaitAcceptedWrite waits until one of the servers accepts a write, and returns how long
 // that took. A server may receive the write and never answer, so accepted asks
 // all servers again, each time with twice the timeout.
-func accepted(t *testing.T, ps []*process, key string) time.Duration {
+func awaitAcceptedWrite(t *testing.T, ps []*process, key string) time.Duration {
 	t.Helper()
-	began := time.Now()
-	patience := 250 * time.Millisecond
+	started := time.Now()
+	timeout := 250 * time.Millisecond
 	eventually(t, func() string {
-		patience *= 2
+		timeout *= 2
 		for _, p := range ps {
-			if a, err := p.doWithin(patience, "PUT", "/v1/kv/"+key, "x"); err == nil && a.status == 200 {
+			if a, err := p.doWithTimeout(timeout, "PUT", "/v1/kv/"+key, "x"); err == nil && a.status == 200 {
 				return ""
 			}
 		}
 		return "no write is accepted"
 	})
-	return time.Since(began)
+	return time.Since(started)
 }
 
 // TestPartitionedLeader unplugs the leader's cable. The others must continue,
@@ -116,33 +116,33 @@ func TestPartitionedLeader(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "partitions the leader")
 	l, ips := newLAN(t, 3)
-	ps := clusterOn(t, l, ips)
-	leader := leaderOf(t, ps)
-	at := slices.Index(ps, leader)
-	rest := except(ps, leader)
-	l.pull(at)
-	t.Logf("a write is accepted %v after the leader was cut off", accepted(t, rest, "without-leader").Round(time.Millisecond))
-	l.plug(at)
-	began := time.Now()
+	ps := startClusterOnLAN(t, l, ips)
+	leader := awaitLeader(t, ps)
+	leaderIndex := slices.Index(ps, leader)
+	others := except(ps, leader)
+	l.unplug(leaderIndex)
+	t.Logf("a write is accepted %v after the leader was cut off", awaitAcceptedWrite(t, others, "without-leader").Round(time.Millisecond))
+	l.plug(leaderIndex)
+	started := time.Now()
 	eventually(t, func() string {
-		if a, err := leader.doWithin(10*time.Second, "GET", "/v1/kv/without-leader?consistent", ""); err != nil || a.status != 200 {
+		if a, err := leader.doWithTimeout(10*time.Second, "GET", "/v1/kv/without-leader?consistent", ""); err != nil || a.status != 200 {
 			return fmt.Sprint("the old leader does not follow: ", err, a.status)
 		}
 		return ""
 	})
-	t.Logf("the old leader answers %v after it was plugged in again", time.Since(began).Round(time.Millisecond))
+	t.Logf("the old leader answers %v after it was plugged in again", time.Since(started).Round(time.Millisecond))
 }
 
-// TestAllServersCutOff unplugs all cables until no server believes that it is
+// TestAllServersPartitioned unplugs all cables until no server believes that it is
 // the leader.
-func TestAllServersCutOff(t *testing.T) {
+func TestAllServersPartitioned(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "partitions every server")
 	l, ips := newLAN(t, 3)
-	ps := clusterOn(t, l, ips)
-	accepted(t, ps, "before")
+	ps := startClusterOnLAN(t, l, ips)
+	awaitAcceptedWrite(t, ps, "before")
 	for i := range ips {
-		l.pull(i)
+		l.unplug(i)
 	}
 	for _, p := range ps {
 		eventually(t, func() string {
@@ -155,7 +155,7 @@ func TestAllServersCutOff(t *testing.T) {
 	for i := range ips {
 		l.plug(i)
 	}
-	t.Logf("a write is accepted %v after the network has healed", accepted(t, ps, "after").Round(time.Millisecond))
+	t.Logf("a write is accepted %v after the network has healed", awaitAcceptedWrite(t, ps, "after").Round(time.Millisecond))
 	for _, p := range ps {
 		if keys := get[[]string](p, "/v1/kv/?keys&consistent"); !slices.Contains(keys, "before") || !slices.Contains(keys, "after") {
 			t.Errorf("%s has %v", p.ip, keys)
@@ -163,30 +163,30 @@ func TestAllServersCutOff(t *testing.T) {
 	}
 }
 
-// TestPausedLeaderAnswersNoStaleRead pauses the leader's process for longer
+// TestPausedLeaderServesNoStaleRead pauses the leader's process for longer
 // than its lease, writes at another server, and asks the old leader as soon as
 // it continues.
-func TestPausedLeaderAnswersNoStaleRead(t *testing.T) {
+func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "pauses the leader")
-	ps := cluster(t, 3)
+	ps := startCluster(t, 3)
 	var gaps []time.Duration
 	for round := range rounds(1, 4) {
-		old := leaderOf(t, ps)
-		rest := except(ps, old)
-		old.must(200, "PUT", "/v1/kv/paused", fmt.Sprint("old ", round))
+		old := awaitLeader(t, ps)
+		others := except(ps, old)
+		old.mustDo(200, "PUT", "/v1/kv/paused", fmt.Sprint("old ", round))
 		old.signal(syscall.SIGSTOP)
 		newest := fmt.Sprint("new ", round)
-		gaps = append(gaps, accepted(t, rest, "paused-wait"))
+		gaps = append(gaps, awaitAcceptedWrite(t, others, "paused-wait"))
 		eventually(t, func() string {
-			if a, err := rest[0].doWithin(10*time.Second, "PUT", "/v1/kv/paused", newest); err != nil || a.status != 200 {
+			if a, err := others[0].doWithTimeout(10*time.Second, "PUT", "/v1/kv/paused", newest); err != nil || a.status != 200 {
 				return fmt.Sprint(err, a.status)
 			}
 			return ""
 		})
 		old.signal(syscall.SIGCONT)
 		for range 50 {
-			a, err := old.doWithin(10*time.Second, "GET", "/v1/kv/paused?raw", "")
+			a, err := old.doWithTimeout(10*time.Second, "GET", "/v1/kv/paused?raw", "")
 			if err == nil && a.status == 200 && a.body != newest {
 				t.Fatalf("round %d: a default read is stale: %q, want %q", round, a.body, newest)
 			}

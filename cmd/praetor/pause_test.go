@@ -27,24 +27,24 @@ var long = flag.Bool("long", false, "run the tests that wait for real timeouts a
 // same on any machine.
 func TestPausedAgentFailsAndComesBack(t *testing.T) {
 	t.Parallel()
-	var more []string
+	var extraArgs []string
 	if !*long {
 		file := filepath.Join(t.TempDir(), "fast.json")
 		if err := os.WriteFile(file, []byte(fastGossip), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		more = []string{"-config-file=" + file}
+		extraArgs = []string{"-config-file=" + file}
 	}
-	ps := cluster(t, 3, more...)
-	paused := clientOf(t, ps[0].ip, more...).ready()
-	everybody := append(slices.Clone(ps), paused)
-	for _, p := range everybody {
-		p.lists("", api.MemberAlive, "client", "s1", "s2", "s3")
+	ps := startCluster(t, 3, extraArgs...)
+	paused := startClient(t, ps[0].ip, extraArgs...).ready()
+	all := append(slices.Clone(ps), paused)
+	for _, p := range all {
+		p.awaitMembers("", api.MemberAlive, "client", "s1", "s2", "s3")
 	}
 	paused.signal(syscall.SIGSTOP)
 	stopped := time.Now()
 	for _, p := range ps {
-		p.lists("", api.MemberFailed, "client")
+		p.awaitMembers("", api.MemberFailed, "client")
 	}
 	t.Logf("all see it failed after %v", time.Since(stopped).Round(100*time.Millisecond))
 	if *long {
@@ -52,8 +52,8 @@ func TestPausedAgentFailsAndComesBack(t *testing.T) {
 	}
 	paused.signal(syscall.SIGCONT)
 	resumed := time.Now()
-	for _, p := range everybody {
-		p.lists("", api.MemberAlive, "client", "s1", "s2", "s3")
+	for _, p := range all {
+		p.awaitMembers("", api.MemberAlive, "client", "s1", "s2", "s3")
 	}
 	t.Logf("all see it alive again after %v", time.Since(resumed).Round(100*time.Millisecond))
 	if !*long {

@@ -6,9 +6,9 @@ import (
 	"unsafe"
 )
 
-// ownGroup puts a command into its own process group. If this process dies, the
+// processGroupAttr puts a command into its own process group. If this process dies, the
 // kernel kills the command.
-func ownGroup() *syscall.SysProcAttr {
+func processGroupAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }
 

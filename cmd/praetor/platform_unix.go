@@ -4,8 +4,8 @@ package main
 
 import "syscall"
 
-// keyboardStops are the signals by which a terminal stops a process.
-var keyboardStops = []syscall.Signal{syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU}
+// terminalStopSignals are the signals by which a terminal stops a process.
+var terminalStopSignals = []syscall.Signal{syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU}
 
 // signalGroup sends a signal to a process group that ownGroup has made.
 func signalGroup(leader int, s syscall.Signal) { _ = syscall.Kill(-leader, s) }

@@ -7,12 +7,12 @@ import (
 
 // ownGroup puts a command into its own process group, so that Ctrl-C reaches
 // only this process.
-func ownGroup() *syscall.SysProcAttr {
+func processGroupAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: syscall.CREATE_NEW_PROCESS_GROUP}
 }
 
 // keyboardStops is empty, because a terminal of Windows stops no process.
-var keyboardStops []syscall.Signal
+var terminalStopSignals []syscall.Signal
 
 // signalGroup kills the leader of a process group. Windows has no other signals,
 // so it does nothing for them.

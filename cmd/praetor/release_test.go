@@ -35,34 +35,34 @@ var oldBinaries = map[string]func() (string, error){
 // buildRelease builds a commit from the history of this repository. With -trimpath, the
 // next build can use the cache.
 func buildRelease(commit string) (string, error) {
-	today, err := binary()
+	current, err := buildBinary()
 	if err != nil {
 		return "", err
 	}
 	if exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run() != nil {
 		return "", errNoHistory
 	}
-	source := filepath.Join(filepath.Dir(today), commit)
+	source := filepath.Join(filepath.Dir(current), commit)
 	path := filepath.Join(source, "old-praetor")
-	for _, line := range [][]string{
+	for _, argv := range [][]string{
 		{"mkdir", source},
 		{"git", "-C", "../..", "archive", "-o", source + ".tar", commit},
 		{"tar", "-x", "-f", source + ".tar", "-C", source},
 		{"go", "build", "-C", source, "-trimpath", "-ldflags=-w", "-o", path, "./cmd/praetor"},
 	} {
-		if out, err := exec.Command(line[0], line[1:]...).CombinedOutput(); err != nil {
-			return "", fmt.Errorf("%q: %v\n%s", line, err, out)
+		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%q: %v\n%s", argv, err, out)
 		}
 	}
 	return path, nil
 }
 
-// oldProgram returns the program of a release. Without the repository's history it skips
+// releaseBinary returns the program of a release. Without the repository's history it skips
 // the test, except in CI.
-func oldProgram(t *testing.T, release string) string {
+func releaseBinary(t *testing.T, release string) string {
 	t.Helper()
 	testdepth.SkipUnlessFull(t, "building a release takes half a minute of CPU time")
-	program(t)
+	binaryPath(t)
 	path, err := oldBinaries[release]()
 	if err == errNoHistory && os.Getenv("CI") == "" {
 		t.Skip(err)
@@ -83,11 +83,11 @@ func forEachRelease(t *testing.T, test func(t *testing.T, release string)) {
 	}
 }
 
-// restart stops an agent cleanly, and starts it again with another program.
-func (p *process) restart(program string) {
+// restartWithBinary stops an agent cleanly, and starts it again with another program.
+func (p *process) restartWithBinary(program string) {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
-	if code := p.exit(); code != 0 {
+	if code := p.wait(); code != 0 {
 		p.t.Errorf("%s ended with %d", p.ip, code)
 	}
 	p.program = program
@@ -95,47 +95,47 @@ func (p *process) restart(program string) {
 	p.ready()
 }
 
-// belongings are requests that read everything that furnish has written.
-var belongings = []string{"/v1/kv/app/?recurse", "/v1/catalog/node/ext", "/v1/health/node/ext", "/v1/session/list", "/v1/query", "/v1/operator/autopilot/configuration"}
+// sampleDataPaths are requests that read everything that furnish has written.
+var sampleDataPaths = []string{"/v1/kv/app/?recurse", "/v1/catalog/node/ext", "/v1/health/node/ext", "/v1/session/list", "/v1/query", "/v1/operator/autopilot/configuration"}
 
-// furnish writes data of every kind, and returns the answers to belongings.
-func furnish(p *process) map[string]string {
+// writeSampleData writes data of every kind, and returns the answers to belongings.
+func writeSampleData(p *process) map[string]string {
 	p.t.Helper()
-	p.must(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "10.9.9.9", "NodeMeta": {"rack": "a1"},
+	p.mustDo(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "10.9.9.9", "NodeMeta": {"rack": "a1"},
 		"Service": {"ID": "db1", "Service": "db", "Port": 5432, "Tags": ["primary"]},
 		"Check": {"CheckID": "ping", "Name": "ping", "Status": "passing", "ServiceID": "db1"}}`)
-	p.must(200, "PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "app/a", "Value": "YQ==", "Flags": 7}}, {"KV": {"Verb": "set", "Key": "app/b", "Value": "Yg=="}}]`)
-	p.must(200, "DELETE", "/v1/kv/app/b", "")
+	p.mustDo(200, "PUT", "/v1/txn", `[{"KV": {"Verb": "set", "Key": "app/a", "Value": "YQ==", "Flags": 7}}, {"KV": {"Verb": "set", "Key": "app/b", "Value": "Yg=="}}]`)
+	p.mustDo(200, "DELETE", "/v1/kv/app/b", "")
 	var session struct{ ID string }
-	answer := p.must(200, "PUT", "/v1/session/create", `{"Node": "ext", "Name": "migration", "NodeChecks": ["ping"], "LockDelay": "1s"}`)
-	if err := json.Unmarshal([]byte(answer.body), &session); err != nil {
+	resp := p.mustDo(200, "PUT", "/v1/session/create", `{"Node": "ext", "Name": "migration", "NodeChecks": ["ping"], "LockDelay": "1s"}`)
+	if err := json.Unmarshal([]byte(resp.body), &session); err != nil {
 		p.t.Fatal(err)
 	}
-	p.must(200, "PUT", "/v1/kv/app/lock?acquire="+session.ID, "held")
-	p.must(200, "POST", "/v1/query", `{"Name": "databases", "Service": {"Service": "db", "OnlyPassing": true}}`)
-	p.must(200, "PUT", "/v1/operator/autopilot/configuration", `{"MaxTrailingLogs": 300}`)
-	answers := map[string]string{}
-	for _, path := range belongings {
-		answers[path] = p.must(200, "GET", path, "").body
+	p.mustDo(200, "PUT", "/v1/kv/app/lock?acquire="+session.ID, "held")
+	p.mustDo(200, "POST", "/v1/query", `{"Name": "databases", "Service": {"Service": "db", "OnlyPassing": true}}`)
+	p.mustDo(200, "PUT", "/v1/operator/autopilot/configuration", `{"MaxTrailingLogs": 300}`)
+	responses := map[string]string{}
+	for _, path := range sampleDataPaths {
+		responses[path] = p.mustDo(200, "GET", path, "").body
 	}
-	return answers
+	return responses
 }
 
-// has checks that the server's own state still has all the data.
-func (p *process) has(answers map[string]string) {
+// awaitData checks that the server's own state still has all the data.
+func (p *process) awaitData(responses map[string]string) {
 	p.t.Helper()
-	for path, want := range answers {
+	for path, want := range responses {
 		separator := "?"
 		if strings.Contains(path, "?") {
 			separator = "&"
 		}
 		eventually(p.t, func() string { // a follower must first catch up after its start
-			got := p.must(200, "GET", path+separator+"stale", "").body
-			var old, now any
-			if err := errors.Join(json.Unmarshal([]byte(want), &old), json.Unmarshal([]byte(got), &now)); err != nil {
+			got := p.mustDo(200, "GET", path+separator+"stale", "").body
+			var old, current any
+			if err := errors.Join(json.Unmarshal([]byte(want), &old), json.Unmarshal([]byte(got), &current)); err != nil {
 				return err.Error()
 			}
-			if !within(old, now) {
+			if !isJSONSubset(old, current) {
 				return fmt.Sprintf("%s %s: got %s, want %s", p.ip, path, got, want)
 			}
 			return ""
@@ -143,60 +143,60 @@ func (p *process) has(answers map[string]string) {
 	}
 }
 
-// within reports whether a JSON value has everything that an older value had.
+// isJSONSubset reports whether a JSON value has everything that an older value had.
 // It may have more fields.
-func within(old, now any) bool {
+func isJSONSubset(old, current any) bool {
 	switch old := old.(type) {
 	case map[string]any:
-		now, ok := now.(map[string]any)
+		current, ok := current.(map[string]any)
 		for name, value := range old {
-			ok = ok && within(value, now[name])
+			ok = ok && isJSONSubset(value, current[name])
 		}
 		return ok
 	case []any:
-		now, ok := now.([]any)
-		ok = ok && len(now) == len(old)
+		current, ok := current.([]any)
+		ok = ok && len(current) == len(old)
 		for i := 0; ok && i < len(old); i++ {
-			ok = within(old[i], now[i])
+			ok = isJSONSubset(old[i], current[i])
 		}
 		return ok
 	}
-	return old == now
+	return old == current
 }
 
 // A release writes a log and a snapshot, which the current program must
 // open, and then the other way round.
 func TestDataOfEachReleaseCanBeRead(t *testing.T) {
 	t.Parallel()
-	forEachRelease(t, exchangeData)
+	forEachRelease(t, testDataCompatibility)
 }
 
-func exchangeData(t *testing.T, release string) {
-	old, dir, ip := oldProgram(t, release), t.TempDir(), ownAddrs(t, 1)[0]
+func testDataCompatibility(t *testing.T, release string) {
+	old, dir, ip := releaseBinary(t, release), t.TempDir(), reserveAddrs(t, 1)[0]
 	p := startProcess(t, &process{t: t, ip: ip, program: old, args: []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip, "-data-dir=" + dir}})
-	answers := furnish(p.ready())
+	responses := writeSampleData(p.ready())
 	snapshots := func() int {
 		list, _ := filepath.Glob(filepath.Join(dir, "raft", "*.snap"))
 		return len(list)
 	}
 	large := strings.Repeat("large", 100_000)
 	for _, next := range []string{"", old} {
-		had := snapshots()
+		before := snapshots()
 		eventually(t, func() string {
 			for range 20 { // a snapshot is due after 64 MiB
-				p.must(200, "PUT", "/v1/kv/large", large)
+				p.mustDo(200, "PUT", "/v1/kv/large", large)
 			}
-			if snapshots() == had {
+			if snapshots() == before {
 				return "there is no new snapshot"
 			}
 			return ""
 		})
-		p.must(200, "PUT", "/v1/kv/last", next)
+		p.mustDo(200, "PUT", "/v1/kv/last", next)
 		p.kill()
 		p.program = next
 		p.run()
-		p.ready().has(answers)
-		if got := p.must(200, "GET", "/v1/kv/last?raw", "").body; got != next {
+		p.ready().awaitData(responses)
+		if got := p.mustDo(200, "GET", "/v1/kv/last?raw", "").body; got != next {
 			t.Errorf("the last write was %q, and it is %q", next, got)
 		}
 	}
@@ -205,82 +205,82 @@ func exchangeData(t *testing.T, release string) {
 // The test uses a new feature: it restores a backup in a way that the first
 // release does not know. The first release must refuse that log without
 // damaging it, and must accept the backup in a new cluster.
-func TestABackupLeadsBackToTheFirstRelease(t *testing.T) {
+func TestDowngradeToFirstReleaseFromBackup(t *testing.T) {
 	t.Parallel()
-	old, dir, ip := oldProgram(t, firstRelease), t.TempDir(), ownAddrs(t, 1)[0]
+	old, dir, ip := releaseBinary(t, firstRelease), t.TempDir(), reserveAddrs(t, 1)[0]
 	args := []string{"-server", "-bootstrap", "-bind=" + ip, "-client=" + ip}
 	p := start(t, ip, append(slices.Clip(args), "-data-dir="+dir)...).ready()
-	p.must(200, "PUT", "/v1/kv/app/a", "kept")
-	saved := p.must(200, "GET", "/v1/snapshot", "").body
-	p.must(200, "PUT", "/v1/snapshot", saved)
+	p.mustDo(200, "PUT", "/v1/kv/app/a", "kept")
+	saved := p.mustDo(200, "GET", "/v1/snapshot", "").body
+	p.mustDo(200, "PUT", "/v1/snapshot", saved)
 	if out := p.out.String(); !strings.Contains(out, "there is no way back to older ones") {
 		t.Errorf("the log does not say that there is no way back:\n%s", out)
 	}
-	saved = p.must(200, "GET", "/v1/snapshot?format=1", "").body
+	saved = p.mustDo(200, "GET", "/v1/snapshot?format=1", "").body
 	p.kill()
 	p.program = old
 	p.run()
-	if code := p.exit(); code == 0 || !strings.Contains(p.out.String(), "upgrade this server") {
+	if code := p.wait(); code == 0 || !strings.Contains(p.out.String(), "upgrade this server") {
 		t.Errorf("the first release ended with %d:\n%s", code, p.out)
 	}
 	p.program = ""
 	p.run()
-	p.ready().must(200, "GET", "/v1/kv/app/a", "")
+	p.ready().mustDo(200, "GET", "/v1/kv/app/a", "")
 	p.kill()
 
 	p = startProcess(t, &process{t: t, ip: ip, program: old, args: append(slices.Clip(args), "-data-dir="+t.TempDir())}).ready()
-	p.must(200, "PUT", "/v1/snapshot", saved)
-	if got := p.must(200, "GET", "/v1/kv/app/a?raw", "").body; got != "kept" {
+	p.mustDo(200, "PUT", "/v1/snapshot", saved)
+	if got := p.mustDo(200, "GET", "/v1/kv/app/a?raw", "").body; got != "kept" {
 		t.Errorf("the first release restored %q", got)
 	}
 }
 
-// TestRollingUpgradeAndBack upgrades the servers of a cluster one by one, and
+// TestRollingUpgradeAndRollback upgrades the servers of a cluster one by one, and
 // then a client agent, while clients write. Then it goes back to the old
 // release. In between, servers of each release lead servers of the other. They have
 // a gossip key, so those of today speak TLS with each other.
-func TestRollingUpgradeAndBack(t *testing.T) {
+func TestRollingUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
 	expectElections(t, "restarts every server and transfers leadership")
-	forEachRelease(t, upgradeAndBack)
+	forEachRelease(t, testUpgradeAndRollback)
 }
 
-func upgradeAndBack(t *testing.T, release string) {
-	old := oldProgram(t, release)
+func testUpgradeAndRollback(t *testing.T, release string) {
+	old := releaseBinary(t, release)
 	key := "-encrypt=" + newKey(t)
-	ps := clusterOf(t, old, 3, key)
-	ip := ownAddrs(t, 1)[0]
+	ps := startClusterWithBinary(t, old, 3, key)
+	ip := reserveAddrs(t, 1)[0]
 	client := startProcess(t, &process{t: t, ip: ip, program: old,
 		args: []string{key, "-node=c1", "-bind=" + ip, "-client=" + ip, "-data-dir=" + t.TempDir(), "-retry-join=" + ps[0].ip}}).ready()
-	client.must(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`)
-	answers := furnish(ps[0])
-	ps[0].restart("")
+	client.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name": "web", "Port": 80}`)
+	responses := writeSampleData(ps[0])
+	ps[0].restartWithBinary("")
 	if release == firstRelease { // later releases change all indexes in a restore
-		saved := ps[0].must(200, "GET", "/v1/snapshot", "").body
-		ps[0].must(200, "PUT", "/v1/snapshot", saved) // in the form that the first release knows
+		saved := ps[0].mustDo(200, "GET", "/v1/snapshot", "").body
+		ps[0].mustDo(200, "PUT", "/v1/snapshot", saved) // in the form that the first release knows
 	}
 	for _, p := range ps {
-		p.has(answers)
+		p.awaitData(responses)
 	}
 	w := startWriter(ps)
-	lead := func(p *process) {
+	makeLeader := func(p *process) {
 		t.Helper()
 		eventually(t, func() string {
 			p.do("PUT", "/v1/operator/raft/transfer-leader?id="+idOf(p), "")
-			if leaderOf(t, ps) != p {
+			if awaitLeader(t, ps) != p {
 				return p.ip + " does not lead"
 			}
 			return ""
 		})
-		w.more(t, 10)
-		client.must(200, "PUT", "/v1/kv/led-by", p.ip)
-		if got := client.must(200, "GET", "/v1/kv/led-by?raw&consistent", "").body; got != p.ip {
+		w.awaitWrites(t, 10)
+		client.mustDo(200, "PUT", "/v1/kv/led-by", p.ip)
+		if got := client.mustDo(200, "GET", "/v1/kv/led-by?raw&consistent", "").body; got != p.ip {
 			t.Errorf("the client agent wrote %q and reads %q", p.ip, got)
 		}
 	}
 	for _, next := range []string{"", old} {
 		for i, p := range ps {
-			p.restart(next)
+			p.restartWithBinary(next)
 			eventually(t, func() string {
 				h, err := p.do("GET", "/v1/operator/autopilot/health", "")
 				if err != nil || h.status != 200 { // 429 means that a server is not healthy
@@ -288,15 +288,15 @@ func upgradeAndBack(t *testing.T, release string) {
 				}
 				return ""
 			})
-			lead(p)
+			makeLeader(p)
 			if i < 2 {
-				lead(ps[2])
+				makeLeader(ps[2])
 			}
-			p.has(answers)
+			p.awaitData(responses)
 		}
-		client.restart(next)
+		client.restartWithBinary(next)
 		for _, p := range ps {
-			p.takesPlainText(next == old && release == firstRelease)
+			p.awaitPlaintext(next == old && release == firstRelease)
 			eventually(t, func() string {
 				if got := get[[]api.CatalogService](p, "/v1/catalog/service/web?stale"); len(got) != 1 {
 					return fmt.Sprintf("%s knows %d instances of the client's service", p.ip, len(got))

@@ -44,8 +44,8 @@ func TestReloadAppliesWhatConsulReloads(t *testing.T) {
 	dir := t.TempDir()
 	const check = `check { id = "c", name = "c", ttl = "1h" }` + "\n"
 	putFile(t, dir, "a.hcl", check)
-	p := alone(t, "-node=n1", "-config-dir="+dir)
-	p.must(200, "PUT", "/v1/agent/check/pass/c?note=chatter", "")
+	p := startSingleServer(t, "-node=n1", "-config-dir="+dir)
+	p.mustDo(200, "PUT", "/v1/agent/check/pass/c?note=chatter", "")
 	p.awaitText("/v1/health/node/n1", "chatter")
 
 	putFile(t, dir, "a.hcl", check+fmt.Sprintf(`
@@ -65,29 +65,29 @@ func TestReloadAppliesWhatConsulReloads(t *testing.T) {
 	if r := p.dig("n1.node.consul", dns.TypeA); len(r.Answer) == 0 || r.Answer[0].Header().Ttl != 70 || !r.RecursionAvailable {
 		t.Errorf("DNS has the old settings: %v", r)
 	}
-	p.must(200, "GET", "/debug/pprof/cmdline", "")
+	p.mustDo(200, "GET", "/debug/pprof/cmdline", "")
 	p.awaitText("/v1/agent/self", `"RaftElectionTimeout":"500ms"`)
 	eventually(t, func() string {
-		if strings.Contains(p.must(200, "GET", "/v1/health/node/n1", "").body, "chatter") {
+		if strings.Contains(p.mustDo(200, "GET", "/v1/health/node/n1", "").body, "chatter") {
 			return "the catalog still has the check's output"
 		}
-		p.must(200, "PUT", "/v1/kv/a", "") // an idle server takes no snapshot
-		if found, _ := filepath.Glob(filepath.Join(p.option("data-dir"), "raft", "*.snap")); len(found) == 0 {
+		p.mustDo(200, "PUT", "/v1/kv/a", "") // an idle server takes no snapshot
+		if found, _ := filepath.Glob(filepath.Join(p.flagValue("data-dir"), "raft", "*.snap")); len(found) == 0 {
 			return "there is no snapshot"
 		}
 		return ""
 	})
 
 	putFile(t, dir, "a.hcl", `limits { request_limits { mode = "enforcing", write_rate = 0.001 } }`)
-	p.must(200, "PUT", "/v1/agent/reload", "")
-	p.must(200, "PUT", "/v1/kv/a", "")
-	p.must(429, "PUT", "/v1/kv/a", "")
+	p.mustDo(200, "PUT", "/v1/agent/reload", "")
+	p.mustDo(200, "PUT", "/v1/kv/a", "")
+	p.mustDo(429, "PUT", "/v1/kv/a", "")
 }
 
 func TestReloadReportsUnusableDefinitions(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := alone(t, "-config-dir="+dir)
+	p := startSingleServer(t, "-config-dir="+dir)
 	putFile(t, dir, "a.hcl", `service { name = "web" check { ttl = "-3s" } } check { name = "c" ttl = "1s" service_id = "gone" }`)
 	_, stderr, code := cli(t, "reload", "-http-addr="+p.ip+":8500")
 	if code != 0 || strings.Count(stderr, "Warning: a definition cannot be used: ") != 2 || !strings.Contains(stderr, "a.hcl:1: ") {
@@ -98,7 +98,7 @@ func TestReloadReportsUnusableDefinitions(t *testing.T) {
 func TestReloadChangesTheConnectionLimit(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := alone(t, "-config-dir="+dir)
+	p := startSingleServer(t, "-config-dir="+dir)
 	// Each client has one connection, and keeps it open.
 	connect := func() *http.Client {
 		transport := &http.Transport{MaxConnsPerHost: 1}
@@ -137,34 +137,34 @@ func TestReloadKeepsUnchangedWatches(t *testing.T) {
 	defer hook.Close()
 	dir := t.TempDir()
 	putFile(t, dir, "a.hcl", fmt.Sprintf(`watches = [{ type = "event", http_handler_config { path = %q } }]`, hook.URL))
-	p := alone(t, "-config-dir="+dir)
-	p.must(200, "PUT", "/v1/event/fire/first", "")
+	p := startSingleServer(t, "-config-dir="+dir)
+	p.mustDo(200, "PUT", "/v1/event/fire/first", "")
 	for !strings.Contains(<-got, "first") {
 	}
 	putFile(t, dir, "b.hcl", `watches = [{ type = "nodes", handler = ["true"] }, { type = "services", args = "true" }]`)
-	p.must(200, "PUT", "/v1/agent/reload", "")
-	p.must(200, "PUT", "/v1/event/fire/second", "")
+	p.mustDo(200, "PUT", "/v1/agent/reload", "")
+	p.mustDo(200, "PUT", "/v1/event/fire/second", "")
 	if body := <-got; strings.Contains(body, "first") {
 		t.Errorf("the watch got an old event again: %s", body)
 	}
 }
 
-func TestAWatchNeedsAllItsTags(t *testing.T) {
+func TestWatchRequiresAllTags(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	seen := filepath.Join(dir, "seen")
-	p := alone(t, "-config-file="+putFile(t, dir, "a.hcl", fmt.Sprintf(`
+	outFile := filepath.Join(dir, "seen")
+	p := startSingleServer(t, "-config-file="+putFile(t, dir, "a.hcl", fmt.Sprintf(`
 		services = [
 			{ name = "db", id = "other1", tags = ["a"] }, { name = "db", id = "other2", tags = ["b"] },
 			{ name = "db", id = "wanted", tags = ["a", "b"] },
 		]
-		watches = [{ type = "service", service = "db", tag = ["a", "b"], handler = "cat >> %s" }]`, seen)))
+		watches = [{ type = "service", service = "db", tag = ["a", "b"], handler = "cat >> %s" }]`, outFile)))
 	for _, id := range []string{"other1", "other2", "wanted"} {
 		p.awaitText("/v1/health/service/db", id)
 	}
 	var b []byte
 	eventually(t, func() string {
-		if b, _ = os.ReadFile(seen); !strings.Contains(string(b), "wanted") {
+		if b, _ = os.ReadFile(outFile); !strings.Contains(string(b), "wanted") {
 			return "the handler has not run"
 		}
 		return ""
@@ -175,17 +175,17 @@ func TestAWatchNeedsAllItsTags(t *testing.T) {
 	}
 }
 
-func TestTheAutopilotBlockIsOnlyTheInitialConfiguration(t *testing.T) {
+func TestAutopilotBlockSetsOnlyInitialConfiguration(t *testing.T) {
 	t.Parallel()
 	const path = "/v1/operator/autopilot/configuration"
-	p := alone(t, "-hcl=autopilot { min_quorum = 3, cleanup_dead_servers = false }")
+	p := startSingleServer(t, "-hcl=autopilot { min_quorum = 3, cleanup_dead_servers = false }")
 	p.awaitText(path, `"MinQuorum":3`)
 	if c := get[api.AutopilotConfiguration](p, path); c.CleanupDeadServers || c.MaxTrailingLogs != 250 {
 		t.Errorf("got %+v", c)
 	}
-	p.must(200, "PUT", path, `{"MinQuorum": 5}`)
-	p.again(func() {})
-	p.ready().must(200, "PUT", "/v1/kv/a", "")
+	p.mustDo(200, "PUT", path, `{"MinQuorum": 5}`)
+	p.stopAndRestart(func() {})
+	p.ready().mustDo(200, "PUT", "/v1/kv/a", "")
 	if c := get[api.AutopilotConfiguration](p, path); c.MinQuorum != 5 {
 		t.Errorf("after a restart: %+v", c)
 	}
@@ -194,13 +194,13 @@ func TestTheAutopilotBlockIsOnlyTheInitialConfiguration(t *testing.T) {
 func TestAutoReloadAppliesChangedFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	p := alone(t, "-auto-reload-config", "-config-dir="+dir)
+	p := startSingleServer(t, "-auto-reload-config", "-config-dir="+dir)
 	putFile(t, dir, "web.hcl", `service { name = "web" }`)
 	p.awaitText("/v1/agent/services", "web")
 }
 
 func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
-	program(t) // build it while the working directory is in the module
+	binaryPath(t) // build it while the working directory is in the module
 	t.Chdir(t.TempDir())
 	dir := t.TempDir()
 	issue := func(n int, days string) {
@@ -220,7 +220,7 @@ func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
 	issue(0, "1")
 	files := fmt.Sprintf(`ca_file = "consul-agent-ca.pem", cert_file = "%[1]s/cert", key_file = "%[1]s/key", auto_reload_config = true`, dir)
 	putFile(t, dir, "a.hcl", files+"\nverify_incoming = true")
-	p := alone(t, "-config-dir="+dir)
+	p := startSingleServer(t, "-config-dir="+dir)
 	gauge := func(name string) float64 {
 		for _, g := range get[api.Metrics](p, "/v1/agent/metrics").Gauges {
 			if g.Name == name {
@@ -233,8 +233,8 @@ func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
 	putFile(t, dir, "a.hcl", files)
 	issue(1, "100")
 	eventually(t, func() string {
-		if left := gauge("consul.agent.tls.cert.expiry"); left < 50*24*3600 {
-			return fmt.Sprintf("the certificate expires in %v s", left)
+		if remaining := gauge("consul.agent.tls.cert.expiry"); remaining < 50*24*3600 {
+			return fmt.Sprintf("the certificate expires in %v s", remaining)
 		}
 		return ""
 	})
@@ -243,7 +243,7 @@ func TestAutoReloadRenewsCertificatesAndKeepsVerification(t *testing.T) {
 	}
 }
 
-func TestConfigFilesReportSettledChanges(t *testing.T) {
+func TestConfigFilesReportStableChanges(t *testing.T) {
 	dir := t.TempDir()
 	tls := fmt.Sprintf(`tls { defaults { cert_file = "%[1]s/cert", key_file = "%[1]s/key", ca_path = "%[1]s/cas" } }`, dir)
 	putFile(t, dir, "a.hcl", tls)
@@ -265,7 +265,7 @@ func TestConfigFilesReportSettledChanges(t *testing.T) {
 		if step.file != "" {
 			putFile(t, dir, step.file, step.text)
 		}
-		if got := f.settledChange(); got != step.want {
+		if got := f.hasStableChange(); got != step.want {
 			t.Fatalf("step %d: a settled change is %v, want %v", i, got, step.want)
 		}
 		if step.want {
@@ -274,10 +274,10 @@ func TestConfigFilesReportSettledChanges(t *testing.T) {
 	}
 }
 
-func TestValidatePredictsTheStart(t *testing.T) {
+func TestValidateMatchesStartupChecks(t *testing.T) {
 	const key = `encrypt = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="`
 	ca := t.TempDir()
-	program(t) // build it while the working directory is in the module
+	binaryPath(t) // build it while the working directory is in the module
 	t.Chdir(ca)
 	if _, stderr, code := cli(t, "tls", "ca", "create"); code != 0 {
 		t.Fatal(stderr)
@@ -304,11 +304,11 @@ func TestValidatePredictsTheStart(t *testing.T) {
 			putFile(t, data, c.stored, "corrupt")
 		}
 		file := putFile(t, t.TempDir(), "a.hcl", fmt.Sprintf("data_dir = %q\n%s", data, c.text))
-		if _, said, code := cli(t, "validate", file); code != c.code || !strings.Contains(said, c.want) {
-			t.Errorf("%+v: exit %d, %s", c, code, said)
+		if _, stderr, code := cli(t, "validate", file); code != c.code || !strings.Contains(stderr, c.want) {
+			t.Errorf("%+v: exit %d, %s", c, code, stderr)
 		}
-		if left, _ := os.ReadDir(data); c.stored == "" && len(left) > 0 {
-			t.Errorf("%+v: validate wrote %v", c, left)
+		if entries, _ := os.ReadDir(data); c.stored == "" && len(entries) > 0 {
+			t.Errorf("%+v: validate wrote %v", c, entries)
 		}
 	}
 }

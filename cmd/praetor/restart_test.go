@@ -12,33 +12,33 @@ import (
 	"praetor/api"
 )
 
-// alone starts a cluster of one server.
-func alone(t *testing.T, args ...string) *process {
+// startSingleServer starts a cluster of one server.
+func startSingleServer(t *testing.T, args ...string) *process {
 	t.Helper()
-	ip := ownAddrs(t, 1)[0]
+	ip := reserveAddrs(t, 1)[0]
 	return start(t, ip, append(args, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir())...).ready()
 }
 
-// again stops the agent cleanly, calls meanwhile, and starts the agent again.
-func (p *process) again(meanwhile func()) {
+// stopAndRestart stops the agent cleanly, calls meanwhile, and starts the agent again.
+func (p *process) stopAndRestart(whileStopped func()) {
 	p.t.Helper()
 	p.signal(syscall.SIGTERM)
-	p.exit()
-	meanwhile()
+	p.wait()
+	whileStopped()
 	p.run()
 	p.ready()
 }
 
-// offers reports whether the catalog has an instance of the service.
-func (p *process) offers(service string) bool {
+// hasService reports whether the catalog has an instance of the service.
+func (p *process) hasService(service string) bool {
 	return len(get[[]api.CatalogService](p, "/v1/catalog/service/"+service)) > 0
 }
 
-// waitFor waits until the catalog has the service, or no longer has it.
-func (p *process) waitFor(service string, there bool) {
+// awaitService waits until the catalog has the service, or no longer has it.
+func (p *process) awaitService(service string, present bool) {
 	p.t.Helper()
 	eventually(p.t, func() string {
-		if p.offers(service) != there {
+		if p.hasService(service) != present {
 			return service + " is not as it should be in the catalog"
 		}
 		return ""
@@ -47,15 +47,15 @@ func (p *process) waitFor(service string, there bool) {
 
 // After a rollback, the files in the data directory may have unknown fields or
 // an unknown format. The agent must not lose services because of them.
-func TestDefinitionsOfANewerReleaseLoseNoService(t *testing.T) {
+func TestServicesSurviveDefinitionsFromNewerRelease(t *testing.T) {
 	t.Parallel()
-	p := alone(t)
+	p := startSingleServer(t)
 	for _, name := range []string{"web", "api"} {
-		p.must(200, "PUT", "/v1/agent/service/register", `{"Name":"`+name+`","Port":80}`)
-		p.waitFor(name, true)
+		p.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"`+name+`","Port":80}`)
+		p.awaitService(name, true)
 	}
-	p.again(func() {
-		files, _ := filepath.Glob(filepath.Join(p.option("data-dir"), "services", "*"))
+	p.stopAndRestart(func() {
+		files, _ := filepath.Glob(filepath.Join(p.flagValue("data-dir"), "services", "*"))
 		for _, f := range files {
 			b, err := os.ReadFile(f)
 			if err != nil {
@@ -74,13 +74,13 @@ func TestDefinitionsOfANewerReleaseLoseNoService(t *testing.T) {
 	if _, ok := get[map[string]any](p, "/v1/agent/services")["api"]; !ok {
 		t.Error("a field that is not known makes a definition unusable")
 	}
-	p.must(200, "PUT", "/v1/agent/service/register", `{"Name":"later"}`)
-	p.waitFor("later", true) // now anti-entropy has run
-	if !p.offers("web") {
+	p.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"later"}`)
+	p.awaitService("later", true) // now anti-entropy has run
+	if !p.hasService("web") {
 		t.Error("a service is gone because its definition cannot be read")
 	}
-	p.must(200, "PUT", "/v1/agent/service/deregister/web", "")
-	p.waitFor("web", false)
+	p.mustDo(200, "PUT", "/v1/agent/service/deregister/web", "")
+	p.awaitService("web", false)
 }
 
 // When a service is removed, its maintenance ends, even if the file that
@@ -95,38 +95,38 @@ func TestMaintenanceEndsWithItsService(t *testing.T) {
 		}
 	}
 	define()
-	p := alone(t, "-config-dir="+dir)
-	p.must(200, "PUT", "/v1/agent/service/maintenance/web?enable=true", "")
+	p := startSingleServer(t, "-config-dir="+dir)
+	p.mustDo(200, "PUT", "/v1/agent/service/maintenance/web?enable=true", "")
 	os.Remove(file)
-	p.must(200, "PUT", "/v1/agent/reload", "")
+	p.mustDo(200, "PUT", "/v1/agent/reload", "")
 	define()
-	p.again(func() {})
-	p.waitFor("web", true)
+	p.stopAndRestart(func() {})
+	p.awaitService("web", true)
 	if checks := get[map[string]api.Check](p, "/v1/agent/checks"); len(checks) > 0 {
 		t.Errorf("it is in maintenance again: %v", checks)
 	}
 }
 
 // After a restart, a TTL check has its last report and the time that was left.
-func TestTTLCheckGoesOnAfterARestart(t *testing.T) {
+func TestTTLCheckSurvivesRestart(t *testing.T) {
 	t.Parallel()
-	p := alone(t)
+	p := startSingleServer(t)
 	for _, id := range []string{"reports", "silent"} {
-		p.must(200, "PUT", "/v1/agent/check/register", `{"Name":"`+id+`","TTL":"1h"}`)
-		p.must(200, "PUT", "/v1/agent/check/warn/"+id+"?note=so+far", "")
+		p.mustDo(200, "PUT", "/v1/agent/check/register", `{"Name":"`+id+`","TTL":"1h"}`)
+		p.mustDo(200, "PUT", "/v1/agent/check/warn/"+id+"?note=so+far", "")
 	}
-	p.again(func() {
-		path := filepath.Join(p.option("data-dir"), "reports.json")
+	p.stopAndRestart(func() {
+		path := filepath.Join(p.flagValue("data-dir"), "reports.json")
 		b, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		var kept map[string]any
-		if err := json.Unmarshal(b, &kept); err != nil {
+		var saved map[string]any
+		if err := json.Unmarshal(b, &saved); err != nil {
 			t.Fatal(err)
 		}
-		kept["Checks"].([]any)[1].(map[string]any)["Left"] = 0 // its hour has passed
-		if b, err = json.Marshal(kept); err == nil {
+		saved["Checks"].([]any)[1].(map[string]any)["Left"] = 0 // its hour has passed
+		if b, err = json.Marshal(saved); err == nil {
 			err = os.WriteFile(path, b, 0o600)
 		}
 		if err != nil {
@@ -147,19 +147,19 @@ func TestTTLCheckGoesOnAfterARestart(t *testing.T) {
 
 // When the file of a service is removed, the service must not come back, even
 // if it was registered over HTTP before.
-func TestAServiceStaysRemovedWithItsFile(t *testing.T) {
+func TestServiceStaysRemovedWithItsFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "web.json")
-	p := alone(t, "-config-dir="+dir)
-	p.must(200, "PUT", "/v1/agent/service/register", `{"Name":"web","Port":77}`)
+	p := startSingleServer(t, "-config-dir="+dir)
+	p.mustDo(200, "PUT", "/v1/agent/service/register", `{"Name":"web","Port":77}`)
 	if err := os.WriteFile(file, []byte(`{"service":{"name":"web","port":80}}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p.must(200, "PUT", "/v1/agent/reload", "")
+	p.mustDo(200, "PUT", "/v1/agent/reload", "")
 	os.Remove(file)
-	p.must(200, "PUT", "/v1/agent/reload", "")
-	p.again(func() {})
+	p.mustDo(200, "PUT", "/v1/agent/reload", "")
+	p.stopAndRestart(func() {})
 	if services := get[map[string]any](p, "/v1/agent/services"); services["web"] != nil {
 		t.Error("it is back after a restart, as it was before the file defined it")
 	}
@@ -167,10 +167,10 @@ func TestAServiceStaysRemovedWithItsFile(t *testing.T) {
 
 // Programs that rotate logs move the file, and then tell the agent to open a
 // new one.
-func TestLogGoesOnInANewFile(t *testing.T) {
+func TestLogFileIsReopenedOnSIGHUP(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "agent.log")
-	p := alone(t, "-log-file="+path)
+	p := startSingleServer(t, "-log-file="+path)
 	if err := os.Rename(path, path+".1"); err != nil {
 		t.Fatal(err)
 	}
@@ -185,12 +185,12 @@ func TestLogGoesOnInANewFile(t *testing.T) {
 
 // A node died, and then all other agents were restarted. Only the catalog still
 // has the node.
-func TestForceLeaveOfANodeThatGossipDoesNotKnow(t *testing.T) {
+func TestForceLeaveNodeUnknownToGossip(t *testing.T) {
 	t.Parallel()
-	p := alone(t)
+	p := startSingleServer(t)
 	const lost = `{"Node":"lost","Address":"192.0.2.1","Check":{"CheckID":"serfHealth","Name":"Serf Health Status","Status":"critical"}}`
-	p.must(200, "PUT", "/v1/catalog/register", lost)
-	p.must(200, "PUT", "/v1/catalog/register", `{"Node":"by-hand","Address":"192.0.2.2"}`)
+	p.mustDo(200, "PUT", "/v1/catalog/register", lost)
+	p.mustDo(200, "PUT", "/v1/catalog/register", `{"Node":"by-hand","Address":"192.0.2.2"}`)
 	for name, code := range map[string]int{"by-hand": 1, "nobody": 1, "lost": 0} {
 		if out, errs, got := cli(t, "force-leave", "-http-addr="+p.ip+":8500", name); got != code {
 			t.Errorf("force-leave %s: exit %d, want %d: %s%s", name, got, code, out, errs)

@@ -45,35 +45,35 @@ func rtt(ctx context.Context, c *invocation, wan bool) error {
 		}
 		nodes = append(nodes, name)
 	}
-	source, places, err := "LAN", nodePlaces, error(nil)
+	source, fetch, err := "LAN", lanCoordinates, error(nil)
 	if wan {
-		source, places = "WAN", serverPlaces
+		source, fetch = "WAN", wanCoordinates
 		for _, n := range nodes {
 			if !strings.Contains(n, ".") {
 				return usageError(fmt.Sprintf("with -wan a node is NODE.DATACENTER, got %q", n))
 			}
 		}
 	}
-	known, err := places(ctx, c)
+	known, err := fetch(ctx, c)
 	if err != nil {
 		return err
 	}
-	var at [2]coordinate.Coordinate
+	var coords [2]coordinate.Coordinate
 	for i, n := range nodes {
-		place, ok := known[strings.ToLower(n)]
+		coord, ok := known[strings.ToLower(n)]
 		if !ok {
 			return fmt.Errorf("Could not find a coordinate for node %q", n)
 		}
-		at[i] = place
+		coords[i] = coord
 	}
 	fmt.Fprintf(c.stdout, "Estimated %s <-> %s rtt: %.3f ms (using %s coordinates)\n",
-		nodes[0], nodes[1], at[0].DistanceTo(at[1]).Seconds()*1000, source)
+		nodes[0], nodes[1], coords[0].DistanceTo(coords[1]).Seconds()*1000, source)
 	return nil
 }
 
-// nodePlaces returns the coordinates of the nodes in the datacenter, by name in
+// lanCoordinates returns the coordinates of the nodes in the datacenter, by name in
 // lower case.
-func nodePlaces(ctx context.Context, c *invocation) (map[string]coordinate.Coordinate, error) {
+func lanCoordinates(ctx context.Context, c *invocation) (map[string]coordinate.Coordinate, error) {
 	list, err := c.client.Coordinate.Nodes(ctx)
 	known := map[string]coordinate.Coordinate{}
 	for _, n := range list {
@@ -82,9 +82,9 @@ func nodePlaces(ctx context.Context, c *invocation) (map[string]coordinate.Coord
 	return known, err
 }
 
-// serverPlaces returns the coordinates of the servers in all datacenters, by
+// wanCoordinates returns the coordinates of the servers in all datacenters, by
 // node.datacenter in lower case.
-func serverPlaces(ctx context.Context, c *invocation) (map[string]coordinate.Coordinate, error) {
+func wanCoordinates(ctx context.Context, c *invocation) (map[string]coordinate.Coordinate, error) {
 	list, err := c.client.Coordinate.Datacenters(ctx)
 	known := map[string]coordinate.Coordinate{}
 	for _, dc := range list {

@@ -48,11 +48,11 @@ func secretsTarget(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func TestNoOutputOfAnAgentHasASecret(t *testing.T) {
+func TestAgentOutputContainsNoSecrets(t *testing.T) {
 	t.Parallel()
 	target := httptest.NewServer(http.HandlerFunc(secretsTarget))
 	defer target.Close()
-	host, ip, dir := target.Listener.Addr().String(), ownAddrs(t, 1)[0], t.TempDir()
+	host, ip, dir := target.Listener.Addr().String(), reserveAddrs(t, 1)[0], t.TempDir()
 	file := filepath.Join(dir, "agent.hcl")
 	write := func(text string) {
 		if err := os.WriteFile(file, []byte(strings.ReplaceAll(text, "HOST", host)), 0o600); err != nil {
@@ -60,7 +60,7 @@ func TestNoOutputOfAnAgentHasASecret(t *testing.T) {
 		}
 	}
 	login := base64.StdEncoding.EncodeToString([]byte("me:sesame-url"))
-	clean := func(where, text string) {
+	checkNoSecret := func(where, text string) {
 		t.Helper()
 		if strings.Contains(text, "sesame") || strings.Contains(text, login) {
 			t.Errorf("%s has a secret:\n%s", where, text)
@@ -69,14 +69,14 @@ func TestNoOutputOfAnAgentHasASecret(t *testing.T) {
 	write(secretsConfig)
 	p := start(t, ip, "-server", "-bootstrap", "-node=n1", "-data-dir="+filepath.Join(dir, "data"), "-bind="+ip, "-client="+ip,
 		"-log-level=trace", "-config-file="+file, "-hcl", `acl { tokens { default = "sesame-flag" } }`).ready()
-	p.must(200, "PUT", "/v1/agent/check/register?token=sesame-request", `{"Name": "api", "Interval": "1s",
+	p.mustDo(200, "PUT", "/v1/agent/check/register?token=sesame-request", `{"Name": "api", "Interval": "1s",
 		"HTTP": "http://me:sesame-url@`+host+`/echo?token=sesame-query", "Header": {"X-Gate": ["sesame-header"]}}`)
 	p.kill() // the check from the API must get its secrets from the data directory
-	clean("the first log", p.out.String())
+	checkNoSecret("the first log", p.out.String())
 	p.run()
 	p.ready()
 	eventually(t, func() string {
-		checks := p.must(200, "GET", "/v1/health/node/n1", "").body + p.out.String()
+		checks := p.mustDo(200, "GET", "/v1/health/node/n1", "").body + p.out.String()
 		for _, want := range []string{"full=1", "/echo?token=***: 200 OK", "unsupported protocol", "302 Found", "db://", "a watch failed", "a watch has run"} {
 			if !strings.Contains(checks, want) {
 				return want + " is missing in " + checks
@@ -85,14 +85,14 @@ func TestNoOutputOfAnAgentHasASecret(t *testing.T) {
 		return ""
 	})
 	for _, path := range []string{"/v1/health/state/any", "/v1/agent/checks", "/v1/agent/self", "/debug/pprof/cmdline"} {
-		clean(path, p.must(200, "GET", path, "").body)
+		checkNoSecret(path, p.mustDo(200, "GET", path, "").body)
 	}
 	for _, field := range []string{`"HTTP": "me:sesame@db/"`, `"TCP": "db://me:sesame@db:1"`, `"Timeout": "http://me:sesame@db"`} {
-		clean("an error", p.must(400, "PUT", "/v1/agent/check/register", `{"Name": "bad", "Interval": "1s", `+field+`}`).body)
+		checkNoSecret("an error", p.mustDo(400, "PUT", "/v1/agent/check/register", `{"Name": "bad", "Interval": "1s", `+field+`}`).body)
 	}
 	write(`acl { tokens { agnet = "sesame-reload" } }`)
 	_, stderr, _ := cli(t, "reload", "-http-addr="+ip+":8500")
-	if clean("the error of a reload", stderr); !strings.Contains(stderr, "agnet") {
+	if checkNoSecret("the error of a reload", stderr); !strings.Contains(stderr, "agnet") {
 		t.Errorf("the reload does not name the wrong key: %s", stderr)
 	}
 	archive := filepath.Join(dir, "debug")
@@ -101,14 +101,14 @@ func TestNoOutputOfAnAgentHasASecret(t *testing.T) {
 	}
 	fs.WalkDir(os.DirFS(archive), ".", func(name string, _ fs.DirEntry, _ error) error {
 		b, _ := os.ReadFile(filepath.Join(archive, name)) // a directory has no text
-		clean(name, string(b))
+		checkNoSecret(name, string(b))
 		return nil
 	})
-	clean("the log", p.out.String())
+	checkNoSecret("the log", p.out.String())
 
 	const stored = "http://me:sesame@db/?token=sesame"
-	p.must(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "127.0.0.1", "Check": {"Name": "db", "Definition": {"HTTP": "`+stored+`"}}}`)
-	if got := p.must(200, "GET", "/v1/health/node/ext", "").body; !strings.Contains(got, stored) {
+	p.mustDo(200, "PUT", "/v1/catalog/register", `{"Node": "ext", "Address": "127.0.0.1", "Check": {"Name": "db", "Definition": {"HTTP": "`+stored+`"}}}`)
+	if got := p.mustDo(200, "GET", "/v1/health/node/ext", "").body; !strings.Contains(got, stored) {
 		t.Errorf("the definition for an external monitor has changed: %s", got)
 	}
 }

@@ -46,10 +46,10 @@ The agent keeps it over restarts, until 'services deregister'.`,
 			if *socket != "" {
 				fmt.Fprintln(c.stderr, "Warning: -socket has no effect: a service has an address and a port here")
 			}
-			services, err := definitions(c, d, "name", d.Name)
+			services, err := readDefinitions(c, d, "name", d.Name)
 			for i, s := range services {
 				if err := c.client.Agent.RegisterService(ctx, s); err != nil {
-					return partly(i, len(services), fmt.Errorf("service %q: %w", s.Name, err))
+					return withProgress(i, len(services), fmt.Errorf("service %q: %w", s.Name, err))
 				}
 				fmt.Fprintf(c.stdout, "Registered service: %s\n", s.Name)
 			}
@@ -89,14 +89,14 @@ goes when it is taken out of them: see 'praetor reload'.
 	options: func(fs *flag.FlagSet) action {
 		id := fs.String("id", "", "the `ID` of the service")
 		return func(ctx context.Context, c *invocation) error {
-			services, err := definitions(c, api.ServiceDefinition{ID: *id}, "id", *id)
+			services, err := readDefinitions(c, api.ServiceDefinition{ID: *id}, "id", *id)
 			for i, s := range services {
 				id := s.ID
 				if id == "" {
 					id = s.Name
 				}
 				if err := c.client.Agent.DeregisterService(ctx, id); err != nil {
-					return partly(i, len(services), fmt.Errorf("service %q: %w", id, err))
+					return withProgress(i, len(services), fmt.Errorf("service %q: %w", id, err))
 				}
 				fmt.Fprintf(c.stdout, "Deregistered service: %s\n", id)
 			}
@@ -105,15 +105,15 @@ goes when it is taken out of them: see 'praetor reload'.
 	},
 }
 
-// definitions returns the services in the files that the arguments name.
+// readDefinitions returns the services in the files that the arguments name.
 // Without files it returns d, the service from the options. needed is the
 // option that is required then, and value is its value.
-func definitions(c *invocation, d api.ServiceDefinition, needed, value string) ([]api.ServiceDefinition, error) {
+func readDefinitions(c *invocation, d api.ServiceDefinition, flagName, flagValue string) ([]api.ServiceDefinition, error) {
 	switch {
-	case len(c.args) > 0 && value != "":
-		return nil, usageError(fmt.Sprintf("-%s and a file are given, and one of them is needed", needed))
-	case len(c.args) == 0 && value == "":
-		return nil, usageError(fmt.Sprintf("-%s or a file is needed", needed))
+	case len(c.args) > 0 && flagValue != "":
+		return nil, usageError(fmt.Sprintf("-%s and a file are given, and one of them is needed", flagName))
+	case len(c.args) == 0 && flagValue == "":
+		return nil, usageError(fmt.Sprintf("-%s or a file is needed", flagName))
 	case len(c.args) == 0:
 		return []api.ServiceDefinition{d}, nil
 	}
@@ -128,7 +128,7 @@ func definitions(c *invocation, d api.ServiceDefinition, needed, value string) (
 			return nil, err
 		case len(services) == 0:
 			return nil, fmt.Errorf(`%s: it has no service: expected {"service": {...}} or {"services": [...]}`, name)
-		case checks && needed == "name": // a service without its check would always pass
+		case checks && flagName == "name": // a service without its check would always pass
 			return nil, fmt.Errorf("%s: it has a check beside the service, which would not be registered: put it into the service", name)
 		}
 		all = append(all, services...)
@@ -149,7 +149,7 @@ func (l *repeated) Set(s string) error {
 // repeatedPairs is an option KEY=VALUE that can be given several times.
 type repeatedPairs map[string]string
 
-func (p *repeatedPairs) String() string { return pairs(*p, ",") }
+func (p *repeatedPairs) String() string { return formatPairs(*p, ",") }
 
 func (p *repeatedPairs) Set(s string) error {
 	key, value, ok := strings.Cut(s, "=")

@@ -41,7 +41,7 @@ Lists the sessions, which hold the locks of keys, or those of one node.
 			for _, s := range list {
 				rows = append(rows, []string{s.ID, orDash(s.Node), orDash(s.Name), orDash(s.TTL), s.LockDelay.String(), s.Behavior})
 			}
-			table(c.stdout, rows)
+			printTable(c.stdout, rows)
 			return nil
 		}
 	},
@@ -77,13 +77,13 @@ Exits with 2 if there is no such session.`,
 				return err
 			case s == nil:
 				fmt.Fprintf(c.stderr, "There is no session %s\n", id)
-				return errNothing
+				return errNegativeResult
 			}
 			checks := s.NodeChecks
 			for _, check := range s.ServiceChecks {
 				checks = append(checks, check.ID)
 			}
-			table(c.stdout, [][]string{
+			printTable(c.stdout, [][]string{
 				{"ID", s.ID}, {"Name", orDash(s.Name)}, {"Node", orDash(s.Node)}, {"Checks", orDash(strings.Join(checks, ", "))},
 				{"TTL", orDash(s.TTL)}, {"LockDelay", s.LockDelay.String()}, {"Behavior", s.Behavior},
 			})

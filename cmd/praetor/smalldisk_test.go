@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// smallDisk mounts a file system of the given size and returns its folder. It
+// mountSmallDisk mounts a file system of the given size and returns its folder. It
 // skips the test if that is not allowed.
-func smallDisk(t *testing.T, size string) string {
+func mountSmallDisk(t *testing.T, size string) string {
 	t.Helper()
 	dir := t.TempDir()
 	if out, err := exec.Command("mount", "-t", "tmpfs", "-o", "size="+size, "tmpfs", dir).CombinedOutput(); err != nil {
@@ -17,8 +17,8 @@ func smallDisk(t *testing.T, size string) string {
 	return dir
 }
 
-// grow makes a small disk larger.
-func grow(t *testing.T, dir, size string) {
+// growDisk makes a small disk larger.
+func growDisk(t *testing.T, dir, size string) {
 	t.Helper()
 	if out, err := exec.Command("mount", "-o", "remount,size="+size, dir).CombinedOutput(); err != nil {
 		t.Fatalf("grow the disk: %v: %s", err, out)

@@ -59,14 +59,14 @@ With -kvdetails, also which keys take how much, in bytes of keys and values.
 			case o.depth < 1:
 				return usageError("-kvdepth must be 1 or more")
 			}
-			found, err := inspect(c.args[0], o)
+			result, err := inspect(c.args[0], o)
 			switch {
 			case err != nil:
 				return err
 			case *asJSON:
-				return printJSON(c.stdout, found)
+				return printJSON(c.stdout, result)
 			}
-			printInspection(c, found)
+			printInspection(c, result)
 			return nil
 		}
 	},
@@ -98,20 +98,20 @@ type keyGroup struct {
 	Count int
 }
 
-func inspect(name string, o inspectOptions) (found inspection, err error) {
+func inspect(name string, o inspectOptions) (result inspection, err error) {
 	f, err := os.Open(name)
 	if err != nil {
-		return found, err
+		return result, err
 	}
 	defer f.Close()
 	var v *state.View
-	found.Meta, err = archive.Scan(f, func(saved io.Reader, size int64) error {
-		saved, _, old, err := consulsnap.Convert(saved, size)
+	result.Meta, err = archive.Scan(f, func(saved io.Reader, size int64) error {
+		saved, _, conversion, err := consulsnap.Convert(saved, size)
 		if err != nil {
 			return err
 		}
-		if old != nil {
-			found.Program, found.Notes = "Consul", old.Notes
+		if conversion != nil {
+			result.Program, result.Notes = "Consul", conversion.Notes
 		}
 		if o.keys {
 			v, err = state.LoadView(saved)
@@ -120,14 +120,14 @@ func inspect(name string, o inspectOptions) (found inspection, err error) {
 		return state.CheckState(saved)
 	})
 	if err != nil || !o.keys {
-		return found, err
+		return result, err
 	}
 	entries, _ := v.KV.List(o.prefix, nil)
-	found.StatsKV = groupKeys(entries, o.depth)
-	for _, g := range found.StatsKV {
-		found.TotalSizeKV += g.Sum
+	result.StatsKV = groupKeys(entries, o.depth)
+	for _, g := range result.StatsKV {
+		result.TotalSizeKV += g.Sum
 	}
-	return found, nil
+	return result, nil
 }
 
 // groupKeys groups the keys by the first parts of their paths. The largest
@@ -155,8 +155,8 @@ func printNotes[Note any](c *invocation, notes []Note) {
 	}
 }
 
-func printInspection(c *invocation, found inspection) {
-	meta := found.Meta
+func printInspection(c *invocation, result inspection) {
+	meta := result.Meta
 	rows := [][]string{
 		{"ID", meta.ID}, {"Size", strconv.FormatInt(meta.Size, 10)}, {"Index", strconv.FormatUint(meta.Index, 10)},
 		{"Term", strconv.FormatUint(meta.Term, 10)}, {"Version", strconv.Itoa(meta.Version)},
@@ -168,19 +168,19 @@ func printInspection(c *invocation, found inspection) {
 		}
 		rows = append(rows, []string{"Server", fmt.Sprintf("%s  %s  %s", s.ID, s.Address, kind)})
 	}
-	if found.Program != "" {
-		rows = append(rows, []string{"Program", found.Program})
+	if result.Program != "" {
+		rows = append(rows, []string{"Program", result.Program})
 	}
-	table(c.stdout, rows)
-	printNotes(c, found.Notes)
-	if len(found.StatsKV) == 0 {
+	printTable(c.stdout, rows)
+	printNotes(c, result.Notes)
+	if len(result.StatsKV) == 0 {
 		return
 	}
 	fmt.Fprintln(c.stdout)
 	rows, count := [][]string{{"Key Name", "Count", "Size"}}, 0
-	for _, g := range found.StatsKV {
+	for _, g := range result.StatsKV {
 		rows = append(rows, []string{g.Name, strconv.Itoa(g.Count), strconv.Itoa(g.Sum)})
 		count += g.Count
 	}
-	table(c.stdout, append(rows, []string{"Total", strconv.Itoa(count), strconv.Itoa(found.TotalSizeKV)}))
+	printTable(c.stdout, append(rows, []string{"Total", strconv.Itoa(count), strconv.Itoa(result.TotalSizeKV)}))
 }

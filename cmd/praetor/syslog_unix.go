@@ -26,29 +26,29 @@ func newSyslog(network, address, facility string, json bool, level slog.Leveler)
 	if err != nil {
 		return nil, fmt.Errorf("syslog: %w", err)
 	}
-	to := &severityWriter{w: w}
-	return &syslogHandler{logHandler(to, json, level), to}, nil
+	out := &severityWriter{w: w}
+	return &syslogHandler{logHandler(out, json, level), out}, nil
 }
 
 // syslogHandler tells the writer below it the level of each line.
 type syslogHandler struct {
 	slog.Handler
-	to *severityWriter
+	out *severityWriter
 }
 
 func (h *syslogHandler) Handle(ctx context.Context, r slog.Record) error {
-	h.to.mu.Lock()
-	defer h.to.mu.Unlock()
-	h.to.level = r.Level
+	h.out.mu.Lock()
+	defer h.out.mu.Unlock()
+	h.out.level = r.Level
 	return h.Handler.Handle(ctx, r)
 }
 
 func (h *syslogHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &syslogHandler{h.Handler.WithAttrs(attrs), h.to}
+	return &syslogHandler{h.Handler.WithAttrs(attrs), h.out}
 }
 
 func (h *syslogHandler) WithGroup(name string) slog.Handler {
-	return &syslogHandler{h.Handler.WithGroup(name), h.to}
+	return &syslogHandler{h.Handler.WithGroup(name), h.out}
 }
 
 // severityWriter sends each line with the severity of its level.

@@ -10,9 +10,9 @@ import (
 
 // The messages to systemd, for a unit with Type=notify (sd_notify(3)).
 const (
-	isReady = "READY=1"
-	reloads = "RELOADING=1"
-	stops   = "STOPPING=1"
+	systemdReady     = "READY=1"
+	systemdReloading = "RELOADING=1"
+	systemdStopping  = "STOPPING=1"
 )
 
 // systemdTimeout bounds how long a message waits for room in the socket.
@@ -30,8 +30,8 @@ func findSystemd() systemd {
 	return systemd(os.Getenv("NOTIFY_SOCKET"))
 }
 
-// tell sends one message.
-func (s systemd) tell(log *slog.Logger, lines ...string) {
+// notify sends one message.
+func (s systemd) notify(log *slog.Logger, lines ...string) {
 	if s == "" {
 		return
 	}

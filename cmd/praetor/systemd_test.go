@@ -24,7 +24,7 @@ func fakeSystemd(t *testing.T, name string) func() string {
 	return func() string {
 		t.Helper()
 		b := make([]byte, 1000)
-		_ = conn.SetReadDeadline(time.Now().Add(hang))
+		_ = conn.SetReadDeadline(time.Now().Add(hangTimeout))
 		n, _, err := conn.ReadFrom(b)
 		if err != nil {
 			t.Fatal("systemd hears nothing: ", err)
@@ -33,11 +33,11 @@ func fakeSystemd(t *testing.T, name string) func() string {
 	}
 }
 
-func TestMessagesToSystemdWorkWithBothKindsOfSockets(t *testing.T) {
+func TestSystemdNotifyOnFileAndAbstractSockets(t *testing.T) {
 	for _, name := range []string{filepath.Join(t.TempDir(), "notify"), fmt.Sprint("@praetor-test-", os.Getpid())} {
-		hear := fakeSystemd(t, name)
-		systemd(name).tell(slog.New(slog.DiscardHandler), "A=1", "B=2")
-		if got := hear(); got != "A=1\nB=2" {
+		receive := fakeSystemd(t, name)
+		systemd(name).notify(slog.New(slog.DiscardHandler), "A=1", "B=2")
+		if got := receive(); got != "A=1\nB=2" {
 			t.Errorf("%s: heard %q", name, got)
 		}
 	}
@@ -46,28 +46,28 @@ func TestMessagesToSystemdWorkWithBothKindsOfSockets(t *testing.T) {
 // systemd ends a unit with Type=notify that does not report that it is ready. A
 // server that waits for others must report it, because they may be waiting for
 // this server.
-func TestTheAgentReportsItsStateToSystemd(t *testing.T) {
+func TestAgentReportsStateToSystemd(t *testing.T) {
 	t.Parallel()
 	name := fmt.Sprint("@praetor-agent-", os.Getpid())
-	hear := fakeSystemd(t, name)
-	ip := ownAddrs(t, 1)[0]
+	receive := fakeSystemd(t, name)
+	ip := reserveAddrs(t, 1)[0]
 	p := startProcess(t, &process{t: t, ip: ip, prefix: []string{"env", "NOTIFY_SOCKET=" + name},
 		args: []string{"-server", "-bootstrap-expect=3", "-data-dir=" + t.TempDir(), "-bind=" + ip, "-client=" + ip}})
-	if got := hear(); got != "READY=1" {
+	if got := receive(); got != "READY=1" {
 		t.Fatalf("heard %q", got)
 	}
 	if a, err := p.do("GET", "/v1/agent/self", ""); err != nil || a.status != 200 {
 		t.Errorf("is ready and does not answer: %v, %v", a, err)
 	}
 	p.signal(syscall.SIGHUP)
-	if got := hear(); !strings.HasPrefix(got, "RELOADING=1\nMONOTONIC_USEC=") {
+	if got := receive(); !strings.HasPrefix(got, "RELOADING=1\nMONOTONIC_USEC=") {
 		t.Errorf("heard %q", got)
 	}
-	if got := hear(); got != "READY=1" {
+	if got := receive(); got != "READY=1" {
 		t.Errorf("heard %q after the reload", got)
 	}
 	p.signal(syscall.SIGTERM)
-	if got := hear(); got != "STOPPING=1" {
+	if got := receive(); got != "STOPPING=1" {
 		t.Errorf("heard %q", got)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"unsafe"
 )
 
-// terminal opens a terminal. Text that is written to user arrives at program,
+// openTerminal opens a terminal. Text that is written to user arrives at program,
 // as if somebody had typed it.
-func terminal(t testing.TB) (user, program *os.File) {
+func openTerminal(t testing.TB) (user, program *os.File) {
 	t.Helper()
 	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
@@ -31,17 +31,17 @@ func terminal(t testing.TB) (user, program *os.File) {
 	return user, program
 }
 
-// typed types the input of a command that runs in a terminal.
-func typed(t *testing.T, p *process) {
-	user, in := terminal(t)
-	r := prepared(t, "lock", "-http-addr="+p.ip+":8500", "-pass-stdin", "typed", "read word; echo got $word")
+// testLockTerminalInput types the input of a command that runs in a terminal.
+func testLockTerminalInput(t *testing.T, p *process) {
+	user, in := openTerminal(t)
+	r := newBackgroundCmd(t, "lock", "-http-addr="+p.ip+":8500", "-pass-stdin", "typed", "read word; echo got $word")
 	r.cmd.Stdin = in
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	r.start(t)
 	if _, err := user.WriteString("hello\n"); err != nil {
 		t.Fatal(err)
 	}
-	if code := r.code(t); code != 0 || r.out.String() != "got hello\n" {
+	if code := r.wait(t); code != 0 || r.out.String() != "got hello\n" {
 		t.Errorf("exit %d: %s", code, &r.out)
 	}
 }

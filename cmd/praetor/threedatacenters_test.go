@@ -13,11 +13,11 @@ import (
 	"github.com/miekg/dns"
 )
 
-// datacenter starts three servers. Only the first one is told of another
+// startDatacenter starts three servers. Only the first one is told of another
 // datacenter.
-func datacenter(t *testing.T, name, wan string) []*process {
+func startDatacenter(t *testing.T, name, wan string) []*process {
 	t.Helper()
-	ips := ownAddrs(t, 3)
+	ips := reserveAddrs(t, 3)
 	ps := make([]*process, len(ips))
 	for i, ip := range ips {
 		args := []string{"-server", "-bootstrap-expect=3", "-dc=" + name, fmt.Sprintf("-node=s%d", i+1),
@@ -33,8 +33,8 @@ func datacenter(t *testing.T, name, wan string) []*process {
 	return ps
 }
 
-// world is three datacenters with three servers each, and a client of the first.
-type world struct {
+// federation is three datacenters with three servers each, and a client of the first.
+type federation struct {
 	dc1, dc2, dc3 []*process
 	client        *process
 }
@@ -43,9 +43,9 @@ type world struct {
 // one address of the first datacenter in each of the two others.
 func TestThreeDatacenters(t *testing.T) {
 	t.Parallel()
-	w := world{dc1: datacenter(t, "dc1", "")}
-	w.dc2, w.dc3 = datacenter(t, "dc2", w.dc1[0].ip), datacenter(t, "dc3", w.dc1[0].ip)
-	ip := ownAddrs(t, 1)[0]
+	w := federation{dc1: startDatacenter(t, "dc1", "")}
+	w.dc2, w.dc3 = startDatacenter(t, "dc2", w.dc1[0].ip), startDatacenter(t, "dc3", w.dc1[0].ip)
+	ip := reserveAddrs(t, 1)[0]
 	w.client = start(t, ip, "-node=web1", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir(), "-retry-join="+w.dc1[1].ip)
 	all := slices.Concat(w.dc1, w.dc2, w.dc3)
 	for _, p := range append(all, w.client) {
@@ -66,29 +66,29 @@ func TestThreeDatacenters(t *testing.T) {
 		})
 	}
 
-	t.Run("names", w.listed)
-	t.Run("keys", w.keys)
-	t.Run("blocking query", w.blockingQuery)
-	t.Run("sessions and events", w.sessionsAndEvents)
-	t.Run("commands", w.commands)
-	t.Run("services and failover", w.failover)
-	t.Run("a server there dies", w.serverDies)
-	t.Run("a datacenter is gone", w.datacenterIsGone)
+	t.Run("names", w.testNames)
+	t.Run("keys", w.testKeys)
+	t.Run("blocking query", w.testBlockingQuery)
+	t.Run("sessions and events", w.testSessionsAndEvents)
+	t.Run("commands", w.testCommands)
+	t.Run("services and failover", w.testFailover)
+	t.Run("a server there dies", w.testServerFailure)
+	t.Run("a datacenter is gone", w.testDatacenterFailure)
 }
 
-// web registers an instance of the service web.
-func web(ip string) string {
+// webRegistration registers an instance of the service web.
+func webRegistration(ip string) string {
 	return fmt.Sprintf(`{"Node": "web", "Address": %q, "Service": {"Service": "web", "Port": 80}}`, ip)
 }
 
-// listed checks the names of the datacenters.
-func (w world) listed(t *testing.T) {
+// testNames checks the names of the datacenters.
+func (w federation) testNames(t *testing.T) {
 	for _, p := range []*process{w.client, w.dc2[0], w.dc3[2]} {
-		own := get[struct{ Config struct{ Datacenter string } }](p, "/v1/agent/self").Config.Datacenter
+		localDC := get[struct{ Config struct{ Datacenter string } }](p, "/v1/agent/self").Config.Datacenter
 		eventually(t, func() string {
 			names := get[[]string](p, "/v1/catalog/datacenters")
-			if len(names) != 3 || names[0] != own {
-				return fmt.Sprintf("%s is in %s and lists %v", p.ip, own, names)
+			if len(names) != 3 || names[0] != localDC {
+				return fmt.Sprintf("%s is in %s and lists %v", p.ip, localDC, names)
 			}
 			return ""
 		})
@@ -99,72 +99,72 @@ func (w world) listed(t *testing.T) {
 	}
 }
 
-// keys reads and writes keys of other datacenters.
-func (w world) keys(t *testing.T) {
-	w.client.must(200, "PUT", "/v1/kv/where?dc=dc2", "here")
-	if a := w.dc2[1].must(200, "GET", "/v1/kv/where?raw", ""); a.body != "here" {
+// testKeys reads and writes keys of other datacenters.
+func (w federation) testKeys(t *testing.T) {
+	w.client.mustDo(200, "PUT", "/v1/kv/where?dc=dc2", "here")
+	if a := w.dc2[1].mustDo(200, "GET", "/v1/kv/where?raw", ""); a.body != "here" {
 		t.Errorf("dc2 has %q", a.body)
 	}
-	if a := w.dc3[0].must(200, "GET", "/v1/kv/where?raw&dc=dc2", ""); a.body != "here" {
+	if a := w.dc3[0].mustDo(200, "GET", "/v1/kv/where?raw&dc=dc2", ""); a.body != "here" {
 		t.Errorf("dc3 reads %q in dc2", a.body)
 	}
-	w.client.must(404, "GET", "/v1/kv/where", "")
-	w.client.must(200, "PUT", "/v1/txn?dc=dc3", `[{"KV": {"Verb": "set", "Key": "both", "Value": "eA=="}}]`)
-	w.dc3[0].must(200, "GET", "/v1/kv/both", "")
+	w.client.mustDo(404, "GET", "/v1/kv/where", "")
+	w.client.mustDo(200, "PUT", "/v1/txn?dc=dc3", `[{"KV": {"Verb": "set", "Key": "both", "Value": "eA=="}}]`)
+	w.dc3[0].mustDo(200, "GET", "/v1/kv/both", "")
 	big := strings.Repeat("x", 300<<10)
-	w.client.must(200, "PUT", "/v1/kv/big?dc=dc3", big)
-	if a := w.client.must(200, "GET", "/v1/kv/big?raw&dc=dc3", ""); a.body != big {
+	w.client.mustDo(200, "PUT", "/v1/kv/big?dc=dc3", big)
+	if a := w.client.mustDo(200, "GET", "/v1/kv/big?raw&dc=dc3", ""); a.body != big {
 		t.Errorf("a value of %d bytes comes back with %d", len(big), len(a.body))
 	}
 }
 
-// blockingQuery waits for a change in another datacenter.
-func (w world) blockingQuery(t *testing.T) {
-	index := w.client.must(200, "GET", "/v1/kv/where?dc=dc2", "").header.Get("X-Consul-Index")
-	woken := make(chan answer, 1)
+// testBlockingQuery waits for a change in another datacenter.
+func (w federation) testBlockingQuery(t *testing.T) {
+	index := w.client.mustDo(200, "GET", "/v1/kv/where?dc=dc2", "").header.Get("X-Consul-Index")
+	result := make(chan response, 1)
 	go func() {
 		a, _ := w.client.do("GET", "/v1/kv/where?raw&dc=dc2&wait=5m&index="+index, "")
-		woken <- a
+		result <- a
 	}()
-	w.dc2[0].must(200, "PUT", "/v1/kv/where", "there")
-	if a := <-woken; a.body != "there" {
+	w.dc2[0].mustDo(200, "PUT", "/v1/kv/where", "there")
+	if a := <-result; a.body != "there" {
 		t.Errorf("the query from dc1 answers %d %q", a.status, a.body)
 	}
 }
 
-// sessionsAndEvents takes a lock and fires an event in another datacenter.
-func (w world) sessionsAndEvents(t *testing.T) {
-	session := create(t, w.client, "/v1/session/create?dc=dc2", `{"TTL": "1h"}`)
-	if a := w.client.must(200, "PUT", "/v1/kv/lock?dc=dc2&acquire="+session, "me"); a.body != "true" {
+// testSessionsAndEvents takes a lock and fires an event in another datacenter.
+func (w federation) testSessionsAndEvents(t *testing.T) {
+	session := createObject(t, w.client, "/v1/session/create?dc=dc2", `{"TTL": "1h"}`)
+	if a := w.client.mustDo(200, "PUT", "/v1/kv/lock?dc=dc2&acquire="+session, "me"); a.body != "true" {
 		t.Errorf("the lock in dc2: %s", a.body)
 	}
-	w.client.must(200, "PUT", "/v1/session/destroy/"+session+"?dc=dc2", "")
-	w.client.must(200, "PUT", "/v1/event/fire/deploy?dc=dc2", "v2")
+	w.client.mustDo(200, "PUT", "/v1/session/destroy/"+session+"?dc=dc2", "")
+	w.client.mustDo(200, "PUT", "/v1/event/fire/deploy?dc=dc2", "v2")
 	eventually(t, func() string {
-		if a := w.dc2[2].must(200, "GET", "/v1/event/list", ""); !strings.Contains(a.body, `"deploy"`) {
+		if a := w.dc2[2].mustDo(200, "GET", "/v1/event/list", ""); !strings.Contains(a.body, `"deploy"`) {
 			return "the event has not reached dc2: " + a.body
 		}
 		return ""
 	})
-	if a := w.dc1[0].must(200, "GET", "/v1/event/list", ""); strings.Contains(a.body, `"deploy"`) {
+	if a := w.dc1[0].mustDo(200, "GET", "/v1/event/list", ""); strings.Contains(a.body, `"deploy"`) {
 		t.Error("an event for dc2 is in dc1")
 	}
 }
 
-// commands runs commands for other datacenters.
-func (w world) commands(t *testing.T) {
-	at := "-http-addr=" + w.client.ip + ":8500"
+// testCommands runs commands for other datacenters.
+func (w federation) testCommands(t *testing.T) {
+	addrFlag := "-http-addr=" + w.client.ip + ":8500"
 	file := filepath.Join(t.TempDir(), "dc2.snap")
 	for _, c := range []struct {
 		args []string
 		want string
 	}{
-		{[]string{"kv", "get", at, "-datacenter=dc2", "where"}, "there"},
-		{[]string{"catalog", "nodes", at, "-datacenter=dc3"}, w.dc3[2].ip},
-		{[]string{"catalog", "datacenters", at}, "dc3"},
-		{[]string{"lock", at, "-datacenter=dc2", "jobs/backup", "echo held"}, "held"},
-		{[]string{"operator", "raft", "list-peers", at, "-datacenter=dc2"}, w.dc2[0].ip + ":8300"},
-		{[]string{"snapshot", "save", at, "-datacenter=dc2", file}, "Saved"},
+		{[]string{"kv", "get", addrFlag, "-datacenter=dc2", "where"}, "there"},
+		{[]string{"catalog", "nodes", addrFlag, "-datacenter=dc3"}, w.dc3[2].ip},
+		{[]string{"catalog", "datacenters", addrFlag}, "dc3"},
+		{[]string{"lock", addrFlag, "-datacenter=dc2", "jobs/backup", "echo held"}, "held"},
+		{[]string{"operator", "raft", "list-peers", addrFlag, "-datacenter=dc2"}, w.dc2[0].ip + ":8300"},
+		{[]string{"snapshot", "save", addrFlag, "-datacenter=dc2", file}, "Saved"},
 		{[]string{"members", "-wan", "-http-addr=" + w.dc1[0].ip + ":8500"}, "s3.dc3"},
 	} {
 		if out, stderr, code := cli(t, c.args...); code != 0 || !strings.Contains(out, c.want) {
@@ -176,12 +176,12 @@ func (w world) commands(t *testing.T) {
 	}
 }
 
-// failover looks services up elsewhere, also when there is none at home.
-func (w world) failover(t *testing.T) {
-	w.client.must(200, "PUT", "/v1/catalog/register", web("10.0.0.1"))
-	w.client.must(200, "PUT", "/v1/catalog/register?dc=dc2", web("10.0.0.2"))
-	create(t, w.client, "/v1/query", `{"Name": "web-anywhere", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc9", "dc3", "dc2"]}}}`)
-	create(t, w.client, "/v1/query", `{"Name": "web-near", "Service": {"Service": "web", "Failover": {"NearestN": 2}}}`)
+// testFailover looks services up elsewhere, also when there is none at home.
+func (w federation) testFailover(t *testing.T) {
+	w.client.mustDo(200, "PUT", "/v1/catalog/register", webRegistration("10.0.0.1"))
+	w.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc2", webRegistration("10.0.0.2"))
+	createObject(t, w.client, "/v1/query", `{"Name": "web-anywhere", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc9", "dc3", "dc2"]}}}`)
+	createObject(t, w.client, "/v1/query", `{"Name": "web-near", "Service": {"Service": "web", "Failover": {"NearestN": 2}}}`)
 	for _, q := range []struct{ name, want string }{
 		{"web.service.consul", "10.0.0.1"},
 		{"web.service.dc2.consul", "10.0.0.2"},
@@ -190,31 +190,31 @@ func (w world) failover(t *testing.T) {
 		{"web-anywhere.query.consul", "10.0.0.1"},
 		{"web-anywhere.query.dc1.consul", "10.0.0.1"},
 	} {
-		resolves(t, w.client, q.name, q.want)
+		awaitDNS(t, w.client, q.name, q.want)
 	}
 	if r := w.client.dig("web.service.dc9.consul", dns.TypeA); r.Rcode != dns.RcodeNameError {
 		t.Errorf("a name in an unknown datacenter: %v", r)
 	}
-	w.client.must(200, "PUT", "/v1/catalog/deregister", `{"Node": "web"}`)
-	resolves(t, w.client, "web-anywhere.query.consul", "10.0.0.2")
-	resolves(t, w.client, "web-near.query.consul", "10.0.0.2")
-	type executed struct {
+	w.client.mustDo(200, "PUT", "/v1/catalog/deregister", `{"Node": "web"}`)
+	awaitDNS(t, w.client, "web-anywhere.query.consul", "10.0.0.2")
+	awaitDNS(t, w.client, "web-near.query.consul", "10.0.0.2")
+	type queryResult struct {
 		Datacenter string
 		Failovers  int
 		Nodes      []struct{ Node struct{ Address string } }
 	}
-	got := get[executed](w.client, "/v1/query/web-anywhere/execute")
+	got := get[queryResult](w.client, "/v1/query/web-anywhere/execute")
 	if got.Datacenter != "dc2" || got.Failovers != 2 || len(got.Nodes) != 1 || got.Nodes[0].Node.Address != "10.0.0.2" {
 		t.Errorf("the failover answers %+v", got)
 	}
 }
 
-// serverDies kills the servers that the client needs, one after the other.
-func (w world) serverDies(t *testing.T) {
+// testServerFailure kills the servers that the client needs, one after the other.
+func (w federation) testServerFailure(t *testing.T) {
 	expectElections(t, "kills the leader of dc2")
 	// One of the two is the server that the client's requests go to, or the
 	// leader that they end at, or both.
-	for _, p := range []*process{leaderOf(t, w.dc2), w.dc2[0], w.dc2[1]} {
+	for _, p := range []*process{awaitLeader(t, w.dc2), w.dc2[0], w.dc2[1]} {
 		p.kill()
 		eventually(t, func() string {
 			if a, err := w.client.do("GET", "/v1/kv/where?raw&dc=dc2", ""); err != nil || a.body != "there" {
@@ -227,8 +227,8 @@ func (w world) serverDies(t *testing.T) {
 	}
 }
 
-// datacenterIsGone kills a datacenter and brings it back.
-func (w world) datacenterIsGone(t *testing.T) {
+// testDatacenterFailure kills a datacenter and brings it back.
+func (w federation) testDatacenterFailure(t *testing.T) {
 	expectElections(t, "restarts every server of dc2")
 	for _, p := range w.dc2 {
 		p.kill()
@@ -238,10 +238,10 @@ func (w world) datacenterIsGone(t *testing.T) {
 		t.Errorf("its keys: %v %d %s", err, a.status, a.body)
 	}
 	t.Logf("the error says: %s", a.body)
-	w.client.must(200, "PUT", "/v1/kv/local", "goes on")
-	w.client.must(200, "PUT", "/v1/kv/next?dc=dc3", "goes on")
-	w.client.must(200, "PUT", "/v1/catalog/register?dc=dc3", web("10.0.0.3"))
-	resolves(t, w.client, "web-near.query.consul", "10.0.0.3")
+	w.client.mustDo(200, "PUT", "/v1/kv/local", "goes on")
+	w.client.mustDo(200, "PUT", "/v1/kv/next?dc=dc3", "goes on")
+	w.client.mustDo(200, "PUT", "/v1/catalog/register?dc=dc3", webRegistration("10.0.0.3"))
+	awaitDNS(t, w.client, "web-near.query.consul", "10.0.0.3")
 	for _, p := range w.dc2 {
 		p.run()
 	}
@@ -253,22 +253,22 @@ func (w world) datacenterIsGone(t *testing.T) {
 	})
 }
 
-// create makes a session or a prepared query and returns its ID.
-func create(t *testing.T, p *process, path, body string) string {
+// createObject makes a session or a prepared query and returns its ID.
+func createObject(t *testing.T, p *process, path, body string) string {
 	t.Helper()
 	method := "PUT"
 	if u, _ := url.Parse(path); u.Path == "/v1/query" {
 		method = "POST"
 	}
-	var made struct{ ID string }
-	if a := p.must(200, method, path, body); json.Unmarshal([]byte(a.body), &made) != nil || made.ID == "" {
+	var created struct{ ID string }
+	if a := p.mustDo(200, method, path, body); json.Unmarshal([]byte(a.body), &created) != nil || created.ID == "" {
 		t.Fatalf("%s %s: no ID in %s", method, path, a.body)
 	}
-	return made.ID
+	return created.ID
 }
 
-// resolves waits until DNS answers a name with one address.
-func resolves(t *testing.T, p *process, name, want string) {
+// awaitDNS waits until DNS answers a name with one address.
+func awaitDNS(t *testing.T, p *process, name, want string) {
 	t.Helper()
 	eventually(t, func() string {
 		r := p.dig(name, dns.TypeA)

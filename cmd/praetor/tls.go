@@ -36,10 +36,10 @@ make a server's certificate.
 		var o certOptions
 		o.register(fs, 1825)
 		fs.StringVar(&o.Name, "common-name", "", "the `name` of the CA. Without it: one with a random part")
-		limited := fs.Bool("name-constraint", false, "let the CA sign only for the domain and localhost")
+		constrained := fs.Bool("name-constraint", false, "let the CA sign only for the domain and localhost")
 		fs.Func("additional-name-constraint", "one more `domain` for -name-constraint. Can be given several times", o.addName)
 		fs.String("cluster-id", "", "") // for Consul's service mesh
-		return func(_ context.Context, c *invocation) error { return o.createCA(c, *limited) }
+		return func(_ context.Context, c *invocation) error { return o.createCA(c, *constrained) }
 	},
 }
 
@@ -72,8 +72,8 @@ localhost too. Add the names and addresses at which other machines use HTTPS.
 		fs.Func("additional-ipaddress", "one more `address`. Can be given several times", o.addIP)
 		return func(_ context.Context, c *invocation) error {
 			var chosen []string
-			for role, given := range roles {
-				if *given {
+			for role, isSet := range roles {
+				if *isSet {
 					chosen = append(chosen, role)
 				}
 			}
@@ -137,11 +137,11 @@ func (o *certOptions) finish(c *invocation) error {
 	return nil
 }
 
-func (o *certOptions) createCA(c *invocation, limited bool) error {
+func (o *certOptions) createCA(c *invocation, constrained bool) error {
 	if err := o.finish(c); err != nil {
 		return err
 	}
-	if limited {
+	if constrained {
 		o.DNS = append(o.DNS, o.domain, "localhost")
 	} else if o.DNS != nil {
 		return usageError("-additional-name-constraint needs -name-constraint")
@@ -155,7 +155,7 @@ func (o *certOptions) createCA(c *invocation, limited bool) error {
 }
 
 func (o *certOptions) createCert(c *invocation, role string) error {
-	if err := cmp.Or(o.finish(c), o.addUsualNames(role)); err != nil {
+	if err := cmp.Or(o.finish(c), o.addDefaultNames(role)); err != nil {
 		return err
 	}
 	caFile, keyFile := cmp.Or(o.ca, o.domain+"-agent-ca.pem"), cmp.Or(o.key, o.domain+"-agent-ca-key.pem")
@@ -189,8 +189,8 @@ func (o *certOptions) coversServer(name string) bool {
 	return (first == "server" || first == "*") && strings.HasSuffix(rest, "."+o.domain)
 }
 
-// addUsualNames adds the names that every certificate of a role has.
-func (o *certOptions) addUsualNames(role string) error {
+// addDefaultNames adds the names that every certificate of a role has.
+func (o *certOptions) addDefaultNames(role string) error {
 	o.Name = role + "." + o.dc + "." + o.domain
 	switch {
 	case !hostName.MatchString(o.dc):

@@ -16,31 +16,31 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// desk is a folder in which a test runs commands.
-type desk struct {
+// workDir is a folder in which a test runs commands.
+type workDir struct {
 	t   *testing.T
 	dir string
 	env []string
 }
 
 // newCA returns a folder with a CA and a certificate of each kind.
-func newCA(t *testing.T) *desk {
-	d := &desk{t: t, dir: t.TempDir()}
+func newCA(t *testing.T) *workDir {
+	d := &workDir{t: t, dir: t.TempDir()}
 	for _, line := range []string{"ca create", "cert create -server", "cert create -client", "cert create -cli"} {
 		d.expect(0, "Saved", "tls "+line)
 	}
 	return d
 }
 
-func (d *desk) run(line string) (out string, code int) {
-	c := exec.Command(program(d.t), strings.Fields(line)...)
+func (d *workDir) run(line string) (out string, code int) {
+	c := exec.Command(binaryPath(d.t), strings.Fields(line)...)
 	c.Dir, c.Env = d.dir, append(os.Environ(), d.env...)
 	b, _ := c.CombinedOutput()
 	return string(b), c.ProcessState.ExitCode()
 }
 
 // expect runs a command once, and returns its output.
-func (d *desk) expect(code int, want, line string) string {
+func (d *workDir) expect(code int, want, line string) string {
 	d.t.Helper()
 	out, got := d.run(line)
 	if got != code || !strings.Contains(out, want) {
@@ -50,7 +50,7 @@ func (d *desk) expect(code int, want, line string) string {
 }
 
 // await repeats a command until it prints what is wanted.
-func (d *desk) await(want, line string) {
+func (d *workDir) await(want, line string) {
 	d.t.Helper()
 	eventually(d.t, func() string {
 		if out, _ := d.run(line); !strings.Contains(out, want) {
@@ -60,25 +60,27 @@ func (d *desk) await(want, line string) {
 	})
 }
 
-func (d *desk) path(name string) string { return filepath.Join(d.dir, name) }
+func (d *workDir) path(name string) string { return filepath.Join(d.dir, name) }
 
 // write writes a file, and returns the option that gives it to an agent.
-func (d *desk) write(name string, lines ...string) string {
+func (d *workDir) write(name string, lines ...string) string {
 	if err := os.WriteFile(d.path(name), []byte(strings.Join(lines, "\n")), 0o600); err != nil {
 		d.t.Fatal(err)
 	}
 	return "-config-file=" + d.path(name)
 }
 
-func (d *desk) trusts() string { return fmt.Sprintf("ca_file = %q\n", d.path("consul-agent-ca.pem")) }
-
-// shows returns the settings for the CA and for a certificate.
-func (d *desk) shows(stem string) string {
-	return d.trusts() + fmt.Sprintf("cert_file = %q\nkey_file = %q\n", d.path(stem+".pem"), d.path(stem+"-key.pem"))
+func (d *workDir) caConfig() string {
+	return fmt.Sprintf("ca_file = %q\n", d.path("consul-agent-ca.pem"))
 }
 
-// hasLogged waits for a text in the agent's log.
-func (p *process) hasLogged(text string) {
+// certConfig returns the settings for the CA and for a certificate.
+func (d *workDir) certConfig(stem string) string {
+	return d.caConfig() + fmt.Sprintf("cert_file = %q\nkey_file = %q\n", d.path(stem+".pem"), d.path(stem+"-key.pem"))
+}
+
+// awaitLog waits for a text in the agent's log.
+func (p *process) awaitLog(text string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if !strings.Contains(p.out.String(), text) {
@@ -88,8 +90,8 @@ func (p *process) hasLogged(text string) {
 	})
 }
 
-// writes waits until a write through the agent succeeds.
-func (p *process) writes(path string) {
+// awaitWrite waits until a write through the agent succeeds.
+func (p *process) awaitWrite(path string) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		if a, err := p.do("PUT", path, "x"); err != nil || a.status != 200 {
@@ -99,9 +101,9 @@ func (p *process) writes(path string) {
 	})
 }
 
-// takesPlainText waits until the server port answers plain text, or closes such
+// awaitPlaintext waits until the server port answers plain text, or closes such
 // a connection without a byte.
-func (p *process) takesPlainText(want bool) {
+func (p *process) awaitPlaintext(want bool) {
 	p.t.Helper()
 	eventually(p.t, func() string {
 		c, err := net.Dial("tcp", p.ip+":8300")
@@ -109,7 +111,7 @@ func (p *process) takesPlainText(want bool) {
 			return err.Error()
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(hang))
+		c.SetDeadline(time.Now().Add(hangTimeout))
 		c.Write([]byte("F"))
 		if n, _ := c.Read(make([]byte, 1)); (n == 1) != want {
 			return fmt.Sprintf("%s answers plain text with %d bytes", p.ip, n)
@@ -118,7 +120,7 @@ func (p *process) takesPlainText(want bool) {
 	})
 }
 
-func TestTLSCommandsMakeAndCheckCertificates(t *testing.T) {
+func TestTLSCommandsCreateAndCheckCertificates(t *testing.T) {
 	t.Parallel()
 	d := newCA(t)
 	d.expect(0, "dc1-cli-consul-1-key.pem", "tls cert create -cli -dc=DC1 -additional-dnsname=*.example.com -additional-ipaddress=10.0.0.7")
@@ -154,10 +156,10 @@ func TestTLSCommandsMakeAndCheckCertificates(t *testing.T) {
 // check shows its certificate.
 func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 	t.Parallel()
-	d, ip := newCA(t), ownAddrs(t, 1)[0]
+	d, ip := newCA(t), reserveAddrs(t, 1)[0]
 	url := "https://" + ip + ":8501"
 	p := start(t, ip, "-dev", "-bind="+ip, "-client="+ip, "-http-port=-1", "-https-port=8501",
-		d.write("tls.hcl", d.shows("dc1-server-consul-0")), d.write("rest.hcl",
+		d.write("tls.hcl", d.certConfig("dc1-server-consul-0")), d.write("rest.hcl",
 			`verify_incoming_https = true`, `enable_agent_tls_for_checks = true`, `server_name = "localhost"`,
 			`watches = [{type = "key", key = "a", args = ["cat"]}]`,
 			`check { name = "own", interval = "200ms", timeout = "1m", http = "`+url+`/v1/status/leader" }`))
@@ -166,10 +168,10 @@ func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 	d.env = append(d.env, "CONSUL_CACERT=consul-agent-ca.pem")
 	d.await("-client-cert", "members")
 	d.await("speaks HTTPS", "members -http-addr="+ip+":8501")
-	p.hasLogged("a handshake on the HTTPS port failed")
+	p.awaitLog("a handshake on the HTTPS port failed")
 	d.env = append(d.env, "CONSUL_CLIENT_CERT=dc1-cli-consul-0.pem", "CONSUL_CLIENT_KEY=dc1-cli-consul-0-key.pem")
 	d.await("Success", "kv put a 1")
-	p.hasLogged("MQ==")
+	p.awaitLog("MQ==")
 	d.await(`"own"`, "watch -type=checks -state=passing")
 
 	cas, _ := pki.Read(d.path("consul-agent-ca.pem"))
@@ -185,7 +187,7 @@ func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 		t.Errorf("%s: %s", resp.Proto, b)
 	}
 
-	d.write("tls.hcl", d.shows("dc1-server-consul-1"))
+	d.write("tls.hcl", d.certConfig("dc1-server-consul-1"))
 	d.expect(1, "no such file", "reload")
 	d.expect(1, "-tls-server-name", "members -tls-server-name=renewed")
 	d.expect(0, "Saved", "tls cert create -server -additional-dnsname=renewed")
@@ -197,28 +199,28 @@ func TestTLSOnlyAgentServesAndReloads(t *testing.T) {
 func TestTLSIsTurnedOnInARunningCluster(t *testing.T) {
 	t.Parallel()
 	d := newCA(t)
-	servers := members3(t, d.write("server.hcl"))
-	all := append(servers, clientOf(t, servers[0].ip, d.write("client.hcl")).ready())
-	forgotten := clientOf(t, servers[0].ip, "-node=forgotten").ready()
+	servers := startThreeServers(t, d.write("server.hcl"))
+	all := append(servers, startClient(t, servers[0].ip, d.write("client.hcl")).ready())
+	plainClient := startClient(t, servers[0].ip, "-node=forgotten").ready()
 	for _, step := range []string{"", "verify_server_hostname = true", "verify_server_hostname = true\nverify_incoming = true"} {
-		forgotten.writes("/v1/kv/a")
-		d.write("server.hcl", d.shows("dc1-server-consul-0"), step)
-		d.write("client.hcl", d.shows("dc1-client-consul-0"), step)
+		plainClient.awaitWrite("/v1/kv/a")
+		d.write("server.hcl", d.certConfig("dc1-server-consul-0"), step)
+		d.write("client.hcl", d.certConfig("dc1-client-consul-0"), step)
 		for _, p := range all {
-			p.must(200, "PUT", "/v1/agent/reload", "")
-			p.writes("/v1/kv/a")
+			p.mustDo(200, "PUT", "/v1/agent/reload", "")
+			p.awaitWrite("/v1/kv/a")
 		}
 	}
-	d.await("set verify_outgoing", "kv get -http-addr="+forgotten.ip+" a") // its open connection is closed, too
+	d.await("set verify_outgoing", "kv get -http-addr="+plainClient.ip+" a") // its open connection is closed, too
 	for _, p := range servers {
-		p.takesPlainText(false)
-		p.hasLogged("the caller needs verify_outgoing")
+		p.awaitPlaintext(false)
+		p.awaitLog("the caller needs verify_outgoing")
 	}
 	for _, p := range all {
-		p.writes("/v1/kv/a")
+		p.awaitWrite("/v1/kv/a")
 	}
-	d.await("speaks plain HTTP", "members -http-addr=https://"+forgotten.ip)
-	forgotten.hasLogged("a client speaks HTTPS")
+	d.await("speaks plain HTTP", "members -http-addr=https://"+plainClient.ip)
+	plainClient.awaitLog("a client speaks HTTPS")
 }
 
 // A client without a certificate writes and reads in another datacenter, by
@@ -231,23 +233,23 @@ func TestTLSBetweenClientsAndDatacenters(t *testing.T) {
 	const server = name + "verify_incoming = true\nauto_encrypt { allow_tls = true }"
 	for kind, settings := range map[string][3]string{
 		"gossip key":   {},
-		"auto_encrypt": {d.shows("dc1-server-consul-0") + server, d.shows("dc2-server-consul-0") + server, d.trusts() + name + "auto_encrypt { tls = true }"},
+		"auto_encrypt": {d.certConfig("dc1-server-consul-0") + server, d.certConfig("dc2-server-consul-0") + server, d.caConfig() + name + "auto_encrypt { tls = true }"},
 	} {
 		t.Run(kind, func(t *testing.T) {
-			key, ips := "-encrypt="+newKey(t), ownAddrs(t, 2)
+			key, ips := "-encrypt="+newKey(t), reserveAddrs(t, 2)
 			for i, ip := range ips {
 				start(t, ip, "-dev", key, "-bind="+ip, "-client="+ip, fmt.Sprint("-datacenter=dc", i+1), "-retry-join-wan="+ips[0],
-					d.write(ip+".hcl", settings[i])).ready().takesPlainText(false)
+					d.write(ip+".hcl", settings[i])).ready().awaitPlaintext(false)
 			}
-			c := clientOf(t, ips[0], key, d.write("client.hcl", settings[2]))
-			c.writes("/v1/kv/a?dc=dc2")
+			c := startClient(t, ips[0], key, d.write("client.hcl", settings[2]))
+			c.awaitWrite("/v1/kv/a?dc=dc2")
 			eventually(t, func() string {
 				if a, err := c.do("GET", "/v1/kv/a?dc=dc2&raw&index=1", ""); a.body != "x" {
 					return fmt.Sprint(a, err)
 				}
 				return ""
 			})
-			c.hasLogged(`to_servers="TLS, checks`)
+			c.awaitLog(`to_servers="TLS, checks`)
 		})
 	}
 }

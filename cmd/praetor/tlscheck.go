@@ -55,12 +55,12 @@ func checkCertificate(c *invocation, caFile, keyFile string, names []string) err
 		return err
 	}
 	leaf, now := chain[0], time.Now()
-	valid := slices.Clone(leaf.DNSNames)
+	certNames := slices.Clone(leaf.DNSNames)
 	for _, ip := range leaf.IPAddresses {
-		valid = append(valid, ip.String())
+		certNames = append(certNames, ip.String())
 	}
-	table(c.stdout, [][]string{
-		{"Names:", strings.Join(valid, ", ")},
+	printTable(c.stdout, [][]string{
+		{"Names:", strings.Join(certNames, ", ")},
 		{"Issuer:", leaf.Issuer.CommonName},
 		{"Expires:", leaf.NotAfter.Format(time.RFC3339)},
 	})
@@ -70,7 +70,7 @@ func checkCertificate(c *invocation, caFile, keyFile string, names []string) err
 	}
 	problems := []error{pki.VerifyAgent(chain, pki.Pool(cas...), now)}
 	for _, cert := range slices.Concat(chain, cas) {
-		problems = append(problems, pki.Due(cert, now))
+		problems = append(problems, pki.CheckExpiry(cert, now))
 	}
 	for _, name := range names {
 		problems = append(problems, leaf.VerifyHostname(name))

@@ -12,7 +12,7 @@ func TestHelpListsEveryCommandOnce(t *testing.T) {
 	for _, topic := range topics {
 		got = append(got, topic.names...)
 	}
-	want := topNames()
+	want := topLevelNames()
 	slices.Sort(got)
 	slices.Sort(want)
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -61,7 +61,7 @@ func validate(c *invocation, format string, quiet bool) error {
 	// The files may be for another machine, so the addresses of this machine do
 	// not matter.
 	env := config.OS()
-	env.Elsewhere = true
+	env.OtherMachine = true
 	env.ReadFile = func(name string) ([]byte, error) {
 		if info, err := os.Lstat(name); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
 			return nil, fmt.Errorf("%s is a named pipe, into which nobody may ever write: give a file", name)
@@ -84,8 +84,8 @@ func validate(c *invocation, format string, quiet bool) error {
 		return err
 	}
 	// An agent would start, but leave out definitions that are not valid.
-	if left := local.New(0, local.Config{}).Replace(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(left) > 0 {
-		return fmt.Errorf("%w; definitions that the agent cannot use: %d", left[0], len(left))
+	if invalid := local.New(0, local.Config{}).Replace(0, cfg.Definitions.Services, cfg.Definitions.Checks); len(invalid) > 0 {
+		return fmt.Errorf("%w; definitions that the agent cannot use: %d", invalid[0], len(invalid))
 	}
 	if !quiet {
 		fmt.Fprintln(c.stdout, "Configuration is valid!")

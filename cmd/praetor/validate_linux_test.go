@@ -13,9 +13,9 @@ import (
 	"praetor/internal/local"
 )
 
-// validated runs 'praetor validate' on a file, and returns the exit code and
+// runValidate runs 'praetor validate' on a file, and returns the exit code and
 // the error.
-func validated(t *testing.T, name string) (int, string) {
+func runValidate(t *testing.T, name string) (int, string) {
 	var stdout, stderr bytes.Buffer
 	code := run(t.Context(), []string{"validate", name}, streams{strings.NewReader(""), &stdout, &stderr})
 	return code, stderr.String()
@@ -37,8 +37,8 @@ func TestValidateAgreesWithTheAgent(t *testing.T) {
 		if err := os.WriteFile(name, []byte(`{"services": [`+strings.Join(services[:n], ",")+"]}"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, said := validated(t, name); said != want {
-			t.Errorf("%d services: %q, want %q", n, said, want)
+		if _, stderr := runValidate(t, name); stderr != want {
+			t.Errorf("%d services: %q, want %q", n, stderr, want)
 		}
 	}
 }
@@ -50,8 +50,8 @@ func TestValidateDoesNotWaitForAPipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{name, filepath.Dir(name)} {
-		if code, said := validated(t, path); code != 1 || !strings.Contains(said, "pipe.json is a named pipe") {
-			t.Errorf("%s: exit %d, %q", path, code, said)
+		if code, stderr := runValidate(t, path); code != 1 || !strings.Contains(stderr, "pipe.json is a named pipe") {
+			t.Errorf("%s: exit %d, %q", path, code, stderr)
 		}
 	}
 }
@@ -61,7 +61,7 @@ func TestFilesMayHaveAByteOrderMark(t *testing.T) {
 	if err := os.WriteFile(name, []byte("\xef\xbb\xbf{\"service\": {\"name\": \"web\"}}\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code, said := validated(t, name); code != 0 {
-		t.Errorf("exit %d, %s", code, said)
+	if code, stderr := runValidate(t, name); code != 0 {
+		t.Errorf("exit %d, %s", code, stderr)
 	}
 }

@@ -20,8 +20,8 @@ const build = "1.13.0+praetor." + version
 // releaseOf returns the release of Praetor, or else of Consul, from a build tag.
 func releaseOf(build string) string {
 	build, _, _ = strings.Cut(build, ":") // the revision follows
-	if _, own, ok := strings.Cut(build, "+praetor."); ok {
-		return own
+	if _, release, ok := strings.Cut(build, "+praetor."); ok {
+		return release
 	}
 	return build
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// conf is a configuration folder from 2014.
-func conf(t *testing.T, files map[string]string) string {
+// configDirWith is a configuration folder from 2014.
+func configDirWith(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, body := range files {
@@ -26,28 +26,28 @@ func conf(t *testing.T, files map[string]string) string {
 	return dir
 }
 
-// In confOf2014, failing scripts stand in for the original ping and curl, so that
+// In walkthroughConfig, failing scripts stand in for the original ping and curl, so that
 // the tests do not depend on the network or on what listens on port 80.
-var confOf2014 = map[string]string{
+var walkthroughConfig = map[string]string{
 	"mysql.json": `{"service": {"name": "mysql",  "tags": ["mysql", "db"],  "port": 3306}}`,
 	"ping.json":  `{"check": {"name": "ping",  "script": "exit 2 # ping",  "interval": "30s"}}`,
 	"web.json":   `{"service": {"name": "web",  "tags": ["rails"],  "port": 80,  "check": {"script": "exit 7 # curl",  "interval": "30s"}}}`,
 }
 
-// pair starts the walkthrough's server and client.
-func pair(t *testing.T, more ...string) (server, client *process, dir string) {
+// startWalkthrough starts the walkthrough's server and client.
+func startWalkthrough(t *testing.T, extraArgs ...string) (server, client *process, dir string) {
 	t.Helper()
-	ips := ownAddrs(t, 2)
-	dir = conf(t, confOf2014)
+	ips := reserveAddrs(t, 2)
+	dir = configDirWith(t, walkthroughConfig)
 	server = start(t, ips[0], "-server", "-bootstrap", "-client="+ips[0], "-dc=local", "-node=con", "-data-dir="+t.TempDir(), "-bind="+ips[0]).ready()
 	client = start(t, ips[1], append([]string{"-dc=local", "-node=consul2", "-data-dir=" + t.TempDir(), "-bind=" + ips[1], "-client=" + ips[1],
-		"-join=" + ips[0], "-config-dir=" + dir}, more...)...).ready()
+		"-join=" + ips[0], "-config-dir=" + dir}, extraArgs...)...).ready()
 	return server, client, dir
 }
 
 func TestWalkthroughMembersAndNodes(t *testing.T) {
 	t.Parallel()
-	server, client, _ := pair(t)
+	server, client, _ := startWalkthrough(t)
 	for _, p := range []*process{server, client} {
 		eventually(t, func() string {
 			nodes := get[[]struct{ Node, Address string }](p, "/v1/catalog/nodes")
@@ -67,7 +67,7 @@ func TestWalkthroughMembersAndNodes(t *testing.T) {
 
 func TestWalkthroughDNSOfNodes(t *testing.T) {
 	t.Parallel()
-	server, _, _ := pair(t)
+	server, _, _ := startWalkthrough(t)
 	for _, name := range []string{"con.node.local.consul", "con.node.consul", "CON.Node.Consul"} {
 		for _, qtype := range []uint16{dns.TypeA, dns.TypeANY} {
 			eventually(t, func() string {
@@ -96,15 +96,15 @@ type kvEntry struct {
 
 func TestWalkthroughKeyValue(t *testing.T) {
 	t.Parallel()
-	server, client, _ := pair(t)
+	server, client, _ := startWalkthrough(t)
 	const path = "/v1/kv/namespaces/keyname"
-	if a := server.must(404, "GET", path, ""); a.body != "" || a.header.Get("X-Consul-Index") == "" {
+	if a := server.mustDo(404, "GET", path, ""); a.body != "" || a.header.Get("X-Consul-Index") == "" {
 		t.Errorf("missing key: want an empty body and an index, got %q %v", a.body, a.header)
 	}
-	if a := server.must(200, "PUT", path, "first object"); strings.TrimSpace(a.body) != "true" {
+	if a := server.mustDo(200, "PUT", path, "first object"); strings.TrimSpace(a.body) != "true" {
 		t.Errorf("put: %s", a.body)
 	}
-	if a := server.must(200, "PUT", path+"?cas=97", "first object"); strings.TrimSpace(a.body) != "false" {
+	if a := server.mustDo(200, "PUT", path+"?cas=97", "first object"); strings.TrimSpace(a.body) != "false" {
 		t.Errorf("put with a wrong cas: %s", a.body)
 	}
 	for _, p := range []*process{server, client} {
@@ -118,7 +118,7 @@ func TestWalkthroughKeyValue(t *testing.T) {
 	modify := get[[]kvEntry](server, path)[0].ModifyIndex
 	for _, p := range []*process{server, client} { // a write ends the blocking queries for its key
 		type result struct {
-			a   answer
+			a   response
 			err error
 		}
 		c := make(chan result, 1)
@@ -126,8 +126,8 @@ func TestWalkthroughKeyValue(t *testing.T) {
 			a, err := p.do("GET", fmt.Sprintf("%s?index=%d&wait=100s", path, modify), "")
 			c <- result{a, err}
 		}()
-		waitForWaiter(t, p)
-		server.must(200, "PUT", path, "object for "+url.QueryEscape(p.ip))
+		awaitBlockingQuery(t, p)
+		server.mustDo(200, "PUT", path, "object for "+url.QueryEscape(p.ip))
 		r := <-c
 		var got []kvEntry
 		if r.err != nil || json.Unmarshal([]byte(r.a.body), &got) != nil || len(got) != 1 || got[0].ModifyIndex <= modify {
@@ -135,25 +135,25 @@ func TestWalkthroughKeyValue(t *testing.T) {
 		}
 		modify = got[0].ModifyIndex
 	}
-	began := time.Now() // nothing happens: the answer comes when the wait is over
-	a := client.must(200, "GET", fmt.Sprintf("%s?index=%d&wait=1s", path, modify), "")
-	if d := time.Since(began); d < time.Second || a.header.Get("X-Consul-Index") != fmt.Sprint(modify) {
+	started := time.Now() // nothing happens: the answer comes when the wait is over
+	a := client.mustDo(200, "GET", fmt.Sprintf("%s?index=%d&wait=1s", path, modify), "")
+	if d := time.Since(started); d < time.Second || a.header.Get("X-Consul-Index") != fmt.Sprint(modify) {
 		t.Errorf("query without a change: after %v, index %s; want 1 s and %d", d, a.header.Get("X-Consul-Index"), modify)
 	}
-	server.must(200, "DELETE", path, "")
-	client.must(404, "GET", path, "")
+	server.mustDo(200, "DELETE", path, "")
+	client.mustDo(404, "GET", path, "")
 }
 
-// waitForWaiter waits until the agent has a blocking query. A client agent does
+// awaitBlockingQuery waits until the agent has a blocking query. A client agent does
 // not count the queries that it forwards; there the write may come first, and
 // the query must work all the same.
-func waitForWaiter(t *testing.T, p *process) {
+func awaitBlockingQuery(t *testing.T, p *process) {
 	t.Helper()
-	if a := p.must(200, "GET", "/v1/agent/self", ""); !strings.Contains(a.body, `"Server":true`) {
+	if a := p.mustDo(200, "GET", "/v1/agent/self", ""); !strings.Contains(a.body, `"Server":true`) {
 		return
 	}
 	eventually(t, func() string {
-		a := p.must(200, "GET", "/v1/agent/metrics?format=prometheus", "")
+		a := p.mustDo(200, "GET", "/v1/agent/metrics?format=prometheus", "")
 		if !strings.Contains(a.body, "consul_http_blocking_queries 1") {
 			return "no query waits:\n" + a.body
 		}
@@ -163,7 +163,7 @@ func waitForWaiter(t *testing.T, p *process) {
 
 func TestWalkthroughServicesAndChecks(t *testing.T) {
 	t.Parallel()
-	server, client, dir := pair(t, "-enable-local-script-checks")
+	server, client, dir := startWalkthrough(t, "-enable-local-script-checks")
 	eventually(t, func() string { // both scripts fail
 		critical := get[[]struct{ CheckID, ServiceName, Node string }](server, "/v1/health/state/critical")
 		if len(critical) != 2 {
@@ -228,9 +228,9 @@ func TestWalkthroughServicesAndChecks(t *testing.T) {
 	})
 }
 
-func TestScriptChecksAreOffUnlessAskedFor(t *testing.T) {
+func TestScriptChecksAreDisabledByDefault(t *testing.T) {
 	t.Parallel()
-	server, _, _ := pair(t)
+	server, _, _ := startWalkthrough(t)
 	eventually(t, func() string {
 		for _, c := range get[[]struct{ CheckID, Output string }](server, "/v1/health/state/critical") {
 			if strings.Contains(c.Output, "-enable-local-script-checks") {
@@ -250,9 +250,9 @@ func TestScriptChecksAreOffUnlessAskedFor(t *testing.T) {
 	}
 }
 
-func TestClientThatIsInterruptedLeaves(t *testing.T) {
+func TestInterruptedClientLeaves(t *testing.T) {
 	t.Parallel()
-	server, client, _ := pair(t)
+	server, client, _ := startWalkthrough(t)
 	eventually(t, func() string {
 		if n := get[[]struct{ Node string }](server, "/v1/catalog/nodes"); len(n) != 2 {
 			return fmt.Sprintf("two nodes in %v", n)
@@ -260,7 +260,7 @@ func TestClientThatIsInterruptedLeaves(t *testing.T) {
 		return ""
 	})
 	client.signal(syscall.SIGINT)
-	if code := client.exit(); code != 0 {
+	if code := client.wait(); code != 0 {
 		t.Errorf("exit code %d", code)
 	}
 	eventually(t, func() string {
@@ -273,8 +273,8 @@ func TestClientThatIsInterruptedLeaves(t *testing.T) {
 
 func TestDevAgentServesWithinASecond(t *testing.T) {
 	t.Parallel()
-	ip := ownAddrs(t, 1)[0]
-	began := time.Now()
+	ip := reserveAddrs(t, 1)[0]
+	started := time.Now()
 	p := start(t, ip, "-dev", "-bind="+ip, "-client="+ip)
 	eventually(t, func() string {
 		if a, err := p.do("PUT", "/v1/kv/first", "x"); err != nil || a.status != 200 {
@@ -282,7 +282,7 @@ func TestDevAgentServesWithinASecond(t *testing.T) {
 		}
 		return ""
 	})
-	t.Logf("first write accepted after %v", time.Since(began).Round(time.Millisecond))
+	t.Logf("first write accepted after %v", time.Since(started).Round(time.Millisecond))
 	eventually(t, func() string {
 		if r := p.dig("consul.service.consul", dns.TypeA); len(r.Answer) != 1 {
 			return fmt.Sprintf("consul.service.consul: %v", r)

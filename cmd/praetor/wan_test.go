@@ -12,16 +12,16 @@ import (
 // An agent of one datacenter must be able to do everything in another one: it asks a
 // server of its own, and that a server over there. If that is gone, the errors and the
 // check of all servers must name its address.
-func TestACommandReachesAnotherDatacenter(t *testing.T) {
+func TestCommandReachesAnotherDatacenter(t *testing.T) {
 	t.Parallel()
-	ips := ownAddrs(t, 3)
-	agent := func(i int, dc string, more ...string) *process {
-		return start(t, ips[i], append([]string{"-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, more...)...)
+	ips := reserveAddrs(t, 3)
+	agent := func(i int, dc string, extraArgs ...string) *process {
+		return start(t, ips[i], append([]string{"-dc=" + dc, "-bind=" + ips[i], "-client=" + ips[i], "-data-dir=" + t.TempDir()}, extraArgs...)...)
 	}
 	west := agent(0, "west", "-server", "-bootstrap", "-node=w").ready()
 	east := agent(1, "east", "-server", "-bootstrap", "-node=e", "-retry-join-wan="+west.ip).ready()
 	client := agent(2, "east", "-node=c", "-retry-join="+east.ip).ready()
-	east.lists("?wan=1", api.MemberAlive, "e.east", "w.west")
+	east.awaitMembers("?wan=1", api.MemberAlive, "e.east", "w.west")
 
 	env := []string{"CONSUL_HTTP_ADDR=" + client.ip + ":8500"}
 	must := func(code int, want string, args ...string) {
@@ -30,23 +30,23 @@ func TestACommandReachesAnotherDatacenter(t *testing.T) {
 			t.Errorf("praetor %v: exit %d, want %d and %q\n%s%s", args, got, code, want, out, stderr)
 		}
 	}
-	there := "-datacenter=west"
+	westFlag := "-datacenter=west"
 	saved := filepath.Join(t.TempDir(), "west.snap")
-	must(0, "Success", "kv", "put", there, "a", "1")
-	must(0, "Saved", "snapshot", "save", there, saved)
-	must(0, "Success", "kv", "delete", there, "a")
-	must(0, "Restored", "snapshot", "restore", there, saved)
-	west.holds("a", "1")
-	client.must(404, "GET", "/v1/kv/a", "")
-	must(0, "w ", "catalog", "nodes", there)
-	must(0, "", "event", there, "-name=deploy")
-	if a := west.must(200, "GET", "/v1/event/list?name=deploy", ""); a.body == "[]" {
+	must(0, "Success", "kv", "put", westFlag, "a", "1")
+	must(0, "Saved", "snapshot", "save", westFlag, saved)
+	must(0, "Success", "kv", "delete", westFlag, "a")
+	must(0, "Restored", "snapshot", "restore", westFlag, saved)
+	west.awaitValue("a", "1")
+	client.mustDo(404, "GET", "/v1/kv/a", "")
+	must(0, "w ", "catalog", "nodes", westFlag)
+	must(0, "", "event", westFlag, "-name=deploy")
+	if a := west.mustDo(200, "GET", "/v1/event/list?name=deploy", ""); a.body == "[]" {
 		t.Error("the event did not reach the other datacenter")
 	}
 	must(0, "w.west", "members", "-wan", "-check")
 
 	west.kill()
-	must(1, "Remote DC has no server currently reachable", "kv", "get", there, "a")
+	must(1, "Remote DC has no server currently reachable", "kv", "get", westFlag, "a")
 	must(1, "no requests at "+west.ip+":8300", "members", "-wan", "-check")
 	must(1, "Known here: east, west.", "kv", "get", "-datacenter=north", "a")
 	out, _, _ := cli(t, "info", "-http-addr="+east.ip+":8500")

@@ -16,8 +16,8 @@ import (
 // wanLink is the link between two datacenters, each of which is a host of a lan. Every
 // packet between them passes through the test, which can delay it or lose it.
 type wanLink struct {
-	delay atomic.Int64 // of each packet, in nanoseconds
-	cut   atomic.Bool
+	delay       atomic.Int64 // of each packet, in nanoseconds
+	partitioned atomic.Bool
 }
 
 // newWANLink connects the first two hosts of l, and returns their addresses on the
@@ -35,24 +35,24 @@ func newWANLink(t *testing.T, l *lan) (*wanLink, [2]string) {
 		}
 		ends[i] = end
 		host := l.host(i)
-		l.must("link", "set", name, "netns", host)
-		l.must("-n", host, "addr", "add", ips[i]+"/32", "dev", name)
-		l.must("-n", host, "link", "set", name, "up")
-		l.must("-n", host, "route", "add", "10.214.0.0/16", "dev", name, "src", ips[i])
+		l.mustRunIP("link", "set", name, "netns", host)
+		l.mustRunIP("-n", host, "addr", "add", ips[i]+"/32", "dev", name)
+		l.mustRunIP("-n", host, "link", "set", name, "up")
+		l.mustRunIP("-n", host, "route", "add", "10.214.0.0/16", "dev", name, "src", ips[i])
 	}
-	var running sync.WaitGroup
-	running.Go(func() { link.carry(ends[0], ends[1]) })
-	running.Go(func() { link.carry(ends[1], ends[0]) })
+	var wg sync.WaitGroup
+	wg.Go(func() { link.forward(ends[0], ends[1]) })
+	wg.Go(func() { link.forward(ends[1], ends[0]) })
 	t.Cleanup(func() {
 		ends[0].Close()
 		ends[1].Close()
-		running.Wait()
+		wg.Wait()
 	})
 	return link, ips
 }
 
-// carry takes packets from one end to the other until one is closed.
-func (l *wanLink) carry(from, to *os.File) {
+// forward takes packets from one end to the other until one is closed.
+func (l *wanLink) forward(from, to *os.File) {
 	for b := make([]byte, 64<<10); ; {
 		n, err := from.Read(b)
 		if err != nil {
@@ -60,7 +60,7 @@ func (l *wanLink) carry(from, to *os.File) {
 		}
 		packet := slices.Clone(b[:n])
 		time.AfterFunc(time.Duration(l.delay.Load()), func() {
-			if !l.cut.Load() {
+			if !l.partitioned.Load() {
 				to.Write(packet)
 			}
 		})
@@ -93,42 +93,42 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	t.Parallel()
 	l, ips := newLAN(t, 2)
 	link, wan := newWANLink(t, l)
-	dir := conf(t, map[string]string{"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 2}}`})
+	dir := configDirWith(t, map[string]string{"gossip.json": `{"gossip_wan": {"probe_interval": "500ms", "probe_timeout": "300ms", "suspicion_mult": 2}}`})
 	ps := make([]*process, 2)
 	for i := range ps {
 		ps[i] = startProcess(t, &process{t: t, ip: ips[i], prefix: []string{"ip", "netns", "exec", l.host(i)}, args: []string{
 			"-server", "-bootstrap", fmt.Sprintf("-dc=dc%d", i+1), "-node=s1", "-bind=" + wan[i], "-client=" + ips[i],
 			"-data-dir=" + t.TempDir(), "-config-dir=" + dir, "-retry-join-wan=" + wan[0], "-retry-join-wan=" + wan[1]}})
 	}
-	here, there := ps[0].ready(), ps[1].ready()
-	reads := func(want string) func() string {
+	dc1, dc2 := ps[0].ready(), ps[1].ready()
+	checkRemoteValue := func(want string) func() string {
 		return func() string {
-			began := time.Now()
-			a, err := here.do("GET", "/v1/kv/a?raw&dc=dc2", "")
+			started := time.Now()
+			a, err := dc1.do("GET", "/v1/kv/a?raw&dc=dc2", "")
 			if err != nil || a.body != want {
 				return fmt.Sprintf("a in dc2 is not %q: %v %d %s", want, err, a.status, a.body)
 			}
-			t.Logf("reads a in dc2 within %v", time.Since(began).Round(time.Millisecond))
+			t.Logf("reads a in dc2 within %v", time.Since(started).Round(time.Millisecond))
 			return ""
 		}
 	}
-	there.must(200, "PUT", "/v1/kv/a", "1")
-	eventually(t, reads("1"))
+	dc2.mustDo(200, "PUT", "/v1/kv/a", "1")
+	eventually(t, checkRemoteValue("1"))
 
 	link.delay.Store(int64(100 * time.Millisecond))
-	here.must(200, "PUT", "/v1/kv/a?dc=dc2", "slow")
-	eventually(t, reads("slow"))
+	dc1.mustDo(200, "PUT", "/v1/kv/a?dc=dc2", "slow")
+	eventually(t, checkRemoteValue("slow"))
 
 	// A query waits over there while the link is cut.
-	index := here.must(200, "GET", "/v1/kv/a?dc=dc2", "").header.Get("X-Consul-Index")
-	waiting := make(chan answer, 1)
+	index := dc1.mustDo(200, "GET", "/v1/kv/a?dc=dc2", "").header.Get("X-Consul-Index")
+	waiting := make(chan response, 1)
 	go func() {
-		a, _ := here.do("GET", "/v1/kv/a?dc=dc2&wait=5s&index="+index, "")
+		a, _ := dc1.do("GET", "/v1/kv/a?dc=dc2&wait=5s&index="+index, "")
 		waiting <- a
 	}()
-	link.cut.Store(true)
+	link.partitioned.Store(true)
 	for i, p := range ps {
-		p.must(200, "PUT", "/v1/kv/local", "goes on")
+		p.mustDo(200, "PUT", "/v1/kv/local", "goes on")
 		eventually(t, func() string {
 			for _, m := range get[[]struct {
 				Name   string
@@ -144,14 +144,14 @@ func TestLinkBetweenDatacenters(t *testing.T) {
 	if a := <-waiting; a.status == 200 {
 		t.Errorf("a query over the cut link answers %s", a.body)
 	}
-	began := time.Now()
-	a, err := here.do("GET", "/v1/kv/a?dc=dc2", "")
+	started := time.Now()
+	a, err := dc1.do("GET", "/v1/kv/a?dc=dc2", "")
 	if err != nil || a.status != 500 {
 		t.Errorf("a read over the cut link: %v %d %s", err, a.status, a.body)
 	}
-	t.Logf("after %v a read over the cut link says: %s", time.Since(began).Round(time.Millisecond), a.body)
+	t.Logf("after %v a read over the cut link says: %s", time.Since(started).Round(time.Millisecond), a.body)
 
-	link.cut.Store(false)
+	link.partitioned.Store(false)
 	link.delay.Store(int64(5 * time.Millisecond))
-	eventually(t, reads("slow"))
+	eventually(t, checkRemoteValue("slow"))
 }

@@ -67,8 +67,8 @@ type watchOptions struct {
 	read           client.QueryOptions
 }
 
-// viewReader reads the current state of what is watched.
-type viewReader = func(context.Context, client.QueryOptions) (any, client.QueryMeta, error)
+// stateReader reads the current state of what is watched.
+type stateReader = func(context.Context, client.QueryOptions) (any, client.QueryMeta, error)
 
 func watch(ctx context.Context, c *invocation, o watchOptions) error {
 	read, err := o.reader(c.client)
@@ -78,9 +78,9 @@ func watch(ctx context.Context, c *invocation, o watchOptions) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	for v, err := range o.states(ctx, read) {
-		var answer *client.Error
+		var apiErr *client.Error
 		switch {
-		case err != nil && (len(c.args) == 0 || errors.As(err, &answer) && answer.Status < 500 && answer.Status != 429):
+		case err != nil && (len(c.args) == 0 || errors.As(err, &apiErr) && apiErr.Status < 500 && apiErr.Status != 429):
 			return err // waiting does not help, or is not wanted
 		case err != nil:
 			fmt.Fprintf(c.stderr, "Watch: %v: it is tried again\n", err)
@@ -95,29 +95,29 @@ func watch(ctx context.Context, c *invocation, o watchOptions) error {
 	return nil
 }
 
-// view is what a watch sees at one time.
-type view struct {
+// watchState is what a watch sees at one time.
+type watchState struct {
 	content any // of events, only those that are new
 	index   uint64
 }
 
 // json returns the content as the handlers get it.
-func (s view) json() ([]byte, error) {
+func (s watchState) json() ([]byte, error) {
 	b, err := json.Marshal(s.content)
 	return append(b, '\n'), err
 }
 
 // states yields the current state, and then the state after each change.
-func (o watchOptions) states(ctx context.Context, read viewReader) iter.Seq2[view, error] {
+func (o watchOptions) states(ctx context.Context, read stateReader) iter.Seq2[watchState, error] {
 	var index uint64 // of the newest answer
-	look := func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
+	query := func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
 		v, meta, err := read(ctx, q)
 		index = meta.Index
 		return v, meta, err
 	}
-	return func(yield func(view, error) bool) {
+	return func(yield func(watchState, error) bool) {
 		last := "" // the newest event that was yielded
-		for v, err := range client.Watch(ctx, o.read, look) {
+		for v, err := range client.Watch(ctx, o.read, query) {
 			if events, ok := v.([]api.UserEvent); ok && err == nil {
 				i := slices.IndexFunc(events, func(e api.UserEvent) bool { return e.ID == last })
 				if events = events[i+1:]; len(events) > 0 {
@@ -125,7 +125,7 @@ func (o watchOptions) states(ctx context.Context, read viewReader) iter.Seq2[vie
 				}
 				v = events
 			}
-			if !yield(view{v, index}, err) {
+			if !yield(watchState{v, index}, err) {
 				return
 			}
 		}
@@ -133,16 +133,16 @@ func (o watchOptions) states(ctx context.Context, read viewReader) iter.Seq2[vie
 }
 
 // handle runs the command with one state as its input.
-func (o watchOptions) handle(ctx context.Context, c *invocation, s view) error {
+func (o watchOptions) handle(ctx context.Context, c *invocation, s watchState) error {
 	b, err := s.json()
 	if err != nil {
 		return err
 	}
-	line := c.args
+	argv := c.args
 	if o.shell {
-		line = shellOf(line)
+		argv = shellCommand(argv)
 	}
-	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "CONSUL_INDEX="+strconv.FormatUint(s.index, 10))
 	cmd.Stdin = bytes.NewReader(b)
 	cmd.Stdout, cmd.Stderr = c.stdout, c.stderr
@@ -157,8 +157,8 @@ func (o watchOptions) handle(ctx context.Context, c *invocation, s view) error {
 var adoptsOrphans = os.Getpid() == 1
 
 // reader returns the function that reads what -type names.
-func (o watchOptions) reader(c *client.Client) (viewReader, error) {
-	missing := func(option, value string) error {
+func (o watchOptions) reader(c *client.Client) (stateReader, error) {
+	require := func(option, value string) error {
 		if value == "" {
 			return usageError(fmt.Sprintf("-type=%s needs -%s", o.kind, option))
 		}
@@ -166,27 +166,27 @@ func (o watchOptions) reader(c *client.Client) (viewReader, error) {
 	}
 	switch o.kind {
 	case "key":
-		return viewOf(func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
+		return asStateReader(func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
 			e, meta, err := c.KV.Get(ctx, o.key, q)
 			return e, meta, err
-		}), missing("key", o.key)
+		}), require("key", o.key)
 	case "keyprefix":
-		return viewOf(func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
+		return asStateReader(func(ctx context.Context, q client.QueryOptions) (any, client.QueryMeta, error) {
 			list, meta, err := c.KV.List(ctx, o.prefix, q)
 			return list, meta, err
-		}), missing("prefix", o.prefix)
+		}), require("prefix", o.prefix)
 	case "services":
-		return viewOf(c.Catalog.Services), nil
+		return asStateReader(c.Catalog.Services), nil
 	case "nodes":
-		return viewOf(c.Catalog.Nodes), nil
+		return asStateReader(c.Catalog.Nodes), nil
 	case "service":
-		return viewOf(func(ctx context.Context, q client.QueryOptions) ([]api.ServiceEntry, client.QueryMeta, error) {
+		return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.ServiceEntry, client.QueryMeta, error) {
 			return c.Health.ServiceWithTags(ctx, o.service, o.tags, o.passing, q)
-		}), missing("service", o.service)
+		}), require("service", o.service)
 	case "checks":
-		return o.checks(c)
+		return o.checksReader(c)
 	case "event":
-		return viewOf(func(ctx context.Context, q client.QueryOptions) ([]api.UserEvent, client.QueryMeta, error) {
+		return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.UserEvent, client.QueryMeta, error) {
 			return c.Event.List(ctx, o.event, q)
 		}), nil
 	case "":
@@ -195,12 +195,12 @@ func (o watchOptions) reader(c *client.Client) (viewReader, error) {
 	return nil, usageError(fmt.Sprintf("-type=%s is none of key, keyprefix, services, nodes, service, checks, event", o.kind))
 }
 
-func (o watchOptions) checks(c *client.Client) (viewReader, error) {
+func (o watchOptions) checksReader(c *client.Client) (stateReader, error) {
 	switch {
 	case o.service != "" && o.state != "":
 		return nil, usageError("-service and -state are given, and one of them may be")
 	case o.service != "":
-		return viewOf(func(ctx context.Context, q client.QueryOptions) ([]api.Check, client.QueryMeta, error) {
+		return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.Check, client.QueryMeta, error) {
 			return c.Health.Checks(ctx, o.service, q)
 		}), nil
 	}
@@ -208,12 +208,12 @@ func (o watchOptions) checks(c *client.Client) (viewReader, error) {
 	if state == "" {
 		state = "any"
 	}
-	return viewOf(func(ctx context.Context, q client.QueryOptions) ([]api.Check, client.QueryMeta, error) {
+	return asStateReader(func(ctx context.Context, q client.QueryOptions) ([]api.Check, client.QueryMeta, error) {
 		return c.Health.State(ctx, state, q)
 	}), nil
 }
 
-// viewOf makes a viewReader from a method of the client.
-func viewOf[T any](read func(context.Context, client.QueryOptions) (T, client.QueryMeta, error)) viewReader {
+// asStateReader makes a stateReader from a method of the client.
+func asStateReader[T any](read func(context.Context, client.QueryOptions) (T, client.QueryMeta, error)) stateReader {
 	return func(ctx context.Context, o client.QueryOptions) (any, client.QueryMeta, error) { return read(ctx, o) }
 }

@@ -12,18 +12,18 @@ import (
 // instances gets the same answer each time, so its command must not run.
 func TestWatchRunsOnlyForRealChanges(t *testing.T) {
 	t.Parallel()
-	ip := ownAddrs(t, 1)[0]
+	ip := reserveAddrs(t, 1)[0]
 	p := start(t, ip, "-server", "-bootstrap", "-bind="+ip, "-client="+ip, "-data-dir="+t.TempDir()).ready()
 	register := func(node, status, output string) {
-		p.must(200, "PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": "192.0.2.1", "Service": {"Service": "web"},
+		p.mustDo(200, "PUT", "/v1/catalog/register", fmt.Sprintf(`{"Node": %q, "Address": "192.0.2.1", "Service": {"Service": "web"},
 			"Check": {"CheckID": "c", "ServiceID": "web", "Status": %q, "Output": %q}}`, node, status, output))
 	}
-	seen := filepath.Join(t.TempDir(), "seen")
+	outFile := filepath.Join(t.TempDir(), "seen")
 	states := func() []string {
-		b, _ := os.ReadFile(seen)
+		b, _ := os.ReadFile(outFile)
 		return strings.Split(strings.TrimSpace(string(b)), "\n")
 	}
-	shows := func(node string) {
+	awaitNode := func(node string) {
 		t.Helper()
 		eventually(t, func() string {
 			if all := states(); !strings.Contains(all[len(all)-1], fmt.Sprintf("%q", node)) {
@@ -33,13 +33,13 @@ func TestWatchRunsOnlyForRealChanges(t *testing.T) {
 		})
 	}
 	register("good", "passing", "")
-	background(t, "watch", "-http-addr="+ip+":8500", "-type=service", "-service=web", "-passingonly", "cat >> "+seen)
-	shows("good")
+	startBackground(t, "watch", "-http-addr="+ip+":8500", "-type=service", "-service=web", "-passingonly", "cat >> "+outFile)
+	awaitNode("good")
 	for i := range 200 {
 		register("bad", "critical", fmt.Sprint("attempt ", i))
 	}
 	register("better", "passing", "")
-	shows("better")
+	awaitNode("better")
 	if all := states(); len(all) != 2 {
 		t.Errorf("the command ran %d times for 2 states:\n%s", len(all), strings.Join(all, "\n"))
 	}

@@ -29,7 +29,7 @@ func main() {
 }
 
 func run(args []string) error {
-	progress := terminal(os.Stderr)
+	progress := ifTerminal(os.Stderr)
 	if len(args) > 0 && args[0] == "bugs" && !command.AsksForHelp(args[1:]) {
 		start := time.Now()
 		c := bugs.Command{Out: os.Stdout, Progress: progress, Now: func() time.Duration { return time.Since(start) }}
@@ -41,12 +41,12 @@ func run(args []string) error {
 	if len(args) > 0 && args[0] == "web" && !command.AsksForHelp(args[1:]) {
 		return web.Run(context.Background(), os.Stdout, args[1:])
 	}
-	return command.Command{Program: program(), Out: os.Stdout, Progress: progress}.Run(args)
+	return command.Command{Program: invocation(), Out: os.Stdout, Progress: progress}.Run(args)
 }
 
-// program returns how the user has started this program, with the bug that is planted.
+// invocation returns how the user has started this program, with the bug that is planted.
 // It returns "" after go run, which gives it an absolute path that does not last.
-func program() string {
+func invocation() string {
 	name := os.Args[0]
 	if filepath.IsAbs(name) {
 		return ""
@@ -57,8 +57,8 @@ func program() string {
 	return name
 }
 
-// terminal returns f if somebody looks at it, else nil.
-func terminal(f *os.File) io.Writer {
+// ifTerminal returns f if somebody looks at it, else nil.
+func ifTerminal(f *os.File) io.Writer {
 	if st, err := f.Stat(); err == nil && st.Mode()&os.ModeCharDevice != 0 {
 		return f
 	}

@@ -39,16 +39,16 @@ func CredentialOf(r *http.Request) Credential {
 	return Credential{strings.TrimSpace(secret), r.Header.Get(headerOrigin)}
 }
 
-// OrOf returns the token with which a prepared query runs: its own, or else c.
-func (c Credential) OrOf(q *catalog.Query) Credential {
+// ForQuery returns the token with which a prepared query runs: its own, or else c.
+func (c Credential) ForQuery(q *catalog.Query) Credential {
 	if q == nil || q.Token == "" {
 		return c
 	}
 	return Credential{q.Token, "that of the prepared query"}
 }
 
-// On returns a copy of the request that has this token and no other.
-func (c Credential) On(r *http.Request) *http.Request {
+// ApplyTo returns a copy of the request that has this token and no other.
+func (c Credential) ApplyTo(r *http.Request) *http.Request {
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = strings.Join(slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
 		name, _, _ := strings.Cut(pair, "=")
@@ -74,16 +74,16 @@ func (c Credential) AddTo(h http.Header) {
 
 type credentialKey struct{}
 
-// In returns a context whose requests to other agents have this token.
-func (c Credential) In(ctx context.Context) context.Context {
-	if c == From(ctx) {
+// NewContext returns a context whose requests to other agents have this token.
+func (c Credential) NewContext(ctx context.Context) context.Context {
+	if c == FromContext(ctx) {
 		return ctx
 	}
 	return context.WithValue(ctx, credentialKey{}, c)
 }
 
-// From returns the token that In has put into a context.
-func From(ctx context.Context) Credential {
+// FromContext returns the token that In has put into a context.
+func FromContext(ctx context.Context) Credential {
 	c, _ := ctx.Value(credentialKey{}).(Credential)
 	return c
 }

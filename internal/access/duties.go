@@ -20,15 +20,15 @@ import (
 // Run does a server's work beside requests, until ctx ends: it makes the first
 // token, deletes expired ones, and copies from the primary datacenter.
 func (g *Guard) Run(ctx context.Context) {
-	var copying sync.WaitGroup
-	defer copying.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	if g.Secondary() {
 		if err := g.markSecondary(); err != nil {
 			g.Log.Error("acl: cannot record that this datacenter is a secondary; set acl.tokens.initial_management before promoting it", "error", err)
 		}
-		copying.Go(func() { g.replicate(ctx) })
+		wg.Go(func() { g.replicate(ctx) })
 	}
-	for reported := ""; pause(ctx, dutyInterval); {
+	for lastErr := ""; sleep(ctx, dutyInterval); {
 		if known, _ := g.Store.Contact(); !known {
 			continue
 		}
@@ -39,8 +39,8 @@ func (g *Guard) Run(ctx context.Context) {
 		if expired := g.Store.View().ACL.Expired(g.Now()); err == nil && len(expired) > 0 && g.Leading() {
 			_, err = g.Write(ctx, acl.Command{Op: acl.OpDelete, Delete: expired})
 		}
-		if err != nil && ctx.Err() == nil && err.Error() != reported {
-			reported = err.Error()
+		if err != nil && ctx.Err() == nil && err.Error() != lastErr {
+			lastErr = err.Error()
 			g.Log.Warn("acl: tries again", "error", err)
 		}
 	}
@@ -48,8 +48,8 @@ func (g *Guard) Run(ctx context.Context) {
 
 const dutyInterval = 250 * time.Millisecond
 
-// pause waits, and reports whether ctx goes on.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits, and reports whether ctx goes on.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
@@ -84,7 +84,7 @@ func (g *Guard) Write(ctx context.Context, c acl.Command) (acl.Row, error) {
 // start. It keeps the first token again when a restore or a reset has brought another.
 func (g *Guard) SetUp(ctx context.Context) error {
 	secret := g.Tokens.For(Initial).Secret
-	if g.setUp.Load() == g.Store.View().ACL.First || g.Secondary() || secret == "" && g.KeepFirst == nil {
+	if g.setUpToken.Load() == g.Store.View().ACL.First || g.Secondary() || secret == "" && g.SaveFirstToken == nil {
 		return nil
 	}
 	missing := func(s *acl.State) bool {
@@ -96,7 +96,7 @@ func (g *Guard) SetUp(ctx context.Context) error {
 	if err := g.Confirm(ctx); err != nil {
 		return err
 	}
-	if s := g.Store.View().ACL; missing(s) && g.setUp.Load() == nil {
+	if s := g.Store.View().ACL; missing(s) && g.setUpToken.Load() == nil {
 		t := acl.Management(g.Rand.UUID(), secret, "Initial Management Token", g.Now())
 		if secret == "" {
 			t.SecretID = g.Rand.UUID()
@@ -106,18 +106,18 @@ func (g *Guard) SetUp(ctx context.Context) error {
 			return fmt.Errorf("make the first token: %w", err)
 		}
 	}
-	g.keeping.Lock()
-	defer g.keeping.Unlock()
+	g.saveMu.Lock()
+	defer g.saveMu.Unlock()
 	s := g.Store.View().ACL
-	if g.setUp.Load() == s.First {
+	if g.setUpToken.Load() == s.First {
 		return nil
 	}
-	if first := acl.Get[*acl.Token](s, s.First, nil); first != nil && g.KeepFirst != nil {
-		if err := g.KeepFirst(first.SecretID); err != nil {
+	if first := acl.Get[*acl.Token](s, s.First, nil); first != nil && g.SaveFirstToken != nil {
+		if err := g.SaveFirstToken(first.SecretID); err != nil {
 			return err
 		}
 	}
-	g.setUp.Store(s.First)
+	g.setUpToken.Store(s.First)
 	return nil
 }
 
@@ -134,7 +134,7 @@ func (g *Guard) Bootstrap(ctx context.Context, t *acl.Token) (acl.Row, error) {
 		return nil, err
 	}
 	s := g.Store.View().ACL
-	if index := g.resetIndex(s); index > 0 && !g.takeReset(resetFile, index) {
+	if index := g.resetIndex(s); index > 0 && !g.consumeResetFile(resetFile, index) {
 		return nil, acl.NoBootstrap(index) // anybody may ask, so a refusal stays out of the log
 	}
 	return g.bootstrap(ctx, t, s.Bootstrap)
@@ -174,9 +174,9 @@ func (g *Guard) wasSecondary() bool {
 	return g.Dir != "" && !errors.Is(err, os.ErrNotExist)
 }
 
-// takeReset removes a file from the data directory, and reports whether it held the
+// consumeResetFile removes a file from the data directory, and reports whether it held the
 // index. With such a file, an operator who has access to the server overrides a safeguard once.
-func (g *Guard) takeReset(name string, index uint64) bool {
+func (g *Guard) consumeResetFile(name string, index uint64) bool {
 	if g.Dir == "" {
 		return false
 	}

@@ -17,7 +17,7 @@ import (
 // fakeServer knows the token "known", which may read keys and nothing else.
 type fakeServer struct{ down, deleted atomic.Bool }
 
-func (s *fakeServer) ask(r *http.Request) (*http.Response, error) {
+func (s *fakeServer) send(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	switch rules, _ := acl.Parse("p", `key_prefix "" { policy = "read" }`); {
 	case s.down.Load():
@@ -26,38 +26,38 @@ func (s *fakeServer) ask(r *http.Request) (*http.Response, error) {
 	case s.deleted.Load() || CredentialOf(r).Secret != "known":
 		http.Error(w, "ACL not found", http.StatusForbidden)
 	default:
-		json.NewEncoder(w).Encode(resolved{Identity: acl.Identity{Token: &acl.Token{}, Rules: []*acl.Ruleset{rules}}})
+		json.NewEncoder(w).Encode(resolveResponse{Identity: acl.Identity{Token: &acl.Token{}, Rules: []*acl.Ruleset{rules}}})
 	}
 	return w.Result(), nil
 }
 
 const ttl = 30 * time.Second
 
-// onClient runs f with the guard of a client agent, under a virtual clock. may
+// withClientGuard runs f with the guard of a client agent, under a virtual clock. may
 // says what a secret can do with a key.
-func onClient(t *testing.T, down acl.DownPolicy, allow bool, f func(s *fakeServer, may func(secret string) string)) {
+func withClientGuard(t *testing.T, down acl.DownPolicy, allow bool, f func(s *fakeServer, accessOf func(secret string) string)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := new(fakeServer)
-		g := New(Config{Node: "n1", AllowByDefault: allow, Trust: acl.Trust{TTL: ttl, Down: down}, Tokens: new(Tokens), Ask: s.ask, Now: time.Now})
+		g := New(Config{Node: "n1", AllowByDefault: allow, Trust: acl.Trust{TTL: ttl, Down: down}, Tokens: new(Tokens), Send: s.send, Now: time.Now})
 		g.Tokens.Set(Recovery, "rescue")
 		f(s, func(secret string) string {
-			switch who, err := g.LocalCaller(t.Context(), Credential{Secret: secret}); {
-			case errors.Is(err, ErrUnsure):
+			switch caller, err := g.LocalCaller(t.Context(), Credential{Secret: secret}); {
+			case errors.Is(err, ErrUnresolved):
 				return "unsure"
 			case err != nil:
 				return err.Error()
-			case who.May(acl.Key.Write("a")):
+			case caller.May(acl.Key.Write("a")):
 				return "write"
-			case who.May(acl.Key.Read("a")):
+			case caller.May(acl.Key.Read("a")):
 				return "read"
 			}
 			return "nothing"
 		})
-		<-time.After(askTimeout)
+		<-time.After(lookupTimeout)
 	})
 }
 
-func TestTheDownPolicyDecidesAfterTheTTL(t *testing.T) {
+func TestDownPolicyAppliesAfterTTL(t *testing.T) {
 	for _, c := range []struct {
 		down  acl.DownPolicy
 		allow bool
@@ -66,39 +66,39 @@ func TestTheDownPolicyDecidesAfterTheTTL(t *testing.T) {
 		{acl.DownExtend, false, "[read unsure nothing]"}, {acl.DownExtend, true, "[read write nothing]"}, {acl.DownAsync, false, "[read unsure nothing]"},
 		{acl.DownDeny, true, "[unsure unsure nothing]"}, {acl.DownAllow, false, "[read write nothing]"},
 	} {
-		onClient(t, c.down, c.allow, func(s *fakeServer, may func(string) string) {
-			may("known")
+		withClientGuard(t, c.down, c.allow, func(s *fakeServer, accessOf func(string) string) {
+			accessOf("known")
 			s.down.Store(true)
-			if <-time.After(ttl); may("known") != "read" {
+			if <-time.After(ttl); accessOf("known") != "read" {
 				t.Errorf("%+v: the token has ended within its TTL", c)
 			}
 			<-time.After(time.Millisecond)
-			if got := fmt.Sprint([]string{may("known"), may("other"), may("rescue")}); got != c.want {
+			if got := fmt.Sprint([]string{accessOf("known"), accessOf("other"), accessOf("rescue")}); got != c.want {
 				t.Errorf("%+v: %s", c, got)
 			}
 		})
 	}
 }
 
-func TestATokenInUseNeverWaitsForAServerThatIsDown(t *testing.T) {
-	onClient(t, acl.DownExtend, false, func(s *fakeServer, may func(string) string) {
-		may("known")
+func TestActiveTokenNeverWaitsForUnavailableServer(t *testing.T) {
+	withClientGuard(t, acl.DownExtend, false, func(s *fakeServer, accessOf func(string) string) {
+		accessOf("known")
 		s.down.Store(true)
 		for range 100 {
-			if begun := <-time.After(time.Second); may("known") != "read" || time.Since(begun) > 0 {
-				t.Errorf("it has waited for %v", time.Since(begun))
+			if start := <-time.After(time.Second); accessOf("known") != "read" || time.Since(start) > 0 {
+				t.Errorf("it has waited for %v", time.Since(start))
 			}
 		}
 	})
 }
 
-func TestADeletedTokenStaysOutWhenTheServersGoDown(t *testing.T) {
-	onClient(t, acl.DownExtend, true, func(s *fakeServer, may func(string) string) {
-		may("known")
+func TestDeletedTokenStaysInvalidDuringOutage(t *testing.T) {
+	withClientGuard(t, acl.DownExtend, true, func(s *fakeServer, accessOf func(string) string) {
+		accessOf("known")
 		s.deleted.Store(true)
 		<-time.After(ttl + 1)
 		for range 2 {
-			if got := may("known"); got != "ACL not found" {
+			if got := accessOf("known"); got != "ACL not found" {
 				t.Errorf("down=%v: %s", s.down.Load(), got)
 			}
 			s.down.Store(true)
@@ -106,7 +106,7 @@ func TestADeletedTokenStaysOutWhenTheServersGoDown(t *testing.T) {
 	})
 }
 
-func TestATokenThatWasSetOutlastsAReload(t *testing.T) {
+func TestTokenSetOverHTTPSurvivesReload(t *testing.T) {
 	var tokens Tokens
 	tokens.Configure(Secrets{Default: "file"})
 	tokens.Set(Default, "set")
@@ -117,11 +117,11 @@ func TestATokenThatWasSetOutlastsAReload(t *testing.T) {
 	}
 }
 
-func TestWhereATokenComesFrom(t *testing.T) {
+func TestCredentialSourcePrecedence(t *testing.T) {
 	r := httptest.NewRequest("GET", "/?stale&token=query", nil)
 	r.Header.Set("X-Consul-Token", "header")
 	r.Header.Set("Authorization", "bearer  bearer")
-	stripped, got := Credential{}.On(r), CredentialOf(r).Secret
+	stripped, got := Credential{}.ApplyTo(r), CredentialOf(r).Secret
 	r.URL.RawQuery = "token="
 	got += " " + CredentialOf(r).Secret
 	r.Header.Del("X-Consul-Token")
@@ -130,22 +130,22 @@ func TestWhereATokenComesFrom(t *testing.T) {
 	}
 }
 
-func TestAUserCannotCallATokenTheAgents(t *testing.T) {
+func TestUserCannotSetTokenOrigin(t *testing.T) {
 	var got Credential
 	h := new(Tokens).ForUsers(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = CredentialOf(r) }))
-	if h.ServeHTTP(nil, Credential{"own", "acl.tokens.default"}.On(httptest.NewRequest("GET", "/", nil))); got != (Credential{Secret: "own"}) {
+	if h.ServeHTTP(nil, Credential{"own", "acl.tokens.default"}.ApplyTo(httptest.NewRequest("GET", "/", nil))); got != (Credential{Secret: "own"}) {
 		t.Errorf("the request has %v", got)
 	}
 }
 
-func TestAPastOutageDoesNotExtendTheTTL(t *testing.T) {
-	onClient(t, acl.DownExtend, false, func(s *fakeServer, may func(string) string) {
-		may("known")
+func TestPastOutageDoesNotExtendTTL(t *testing.T) {
+	withClientGuard(t, acl.DownExtend, false, func(s *fakeServer, accessOf func(string) string) {
+		accessOf("known")
 		s.down.Store(true)
-		may("other")
+		accessOf("other")
 		s.down.Store(false)
 		s.deleted.Store(true)
-		if <-time.After(ttl); may("known") != "ACL not found" {
+		if <-time.After(ttl); accessOf("known") != "ACL not found" {
 			t.Error("the deleted token still works")
 		}
 	})

@@ -18,11 +18,11 @@ import (
 // ReplicationStatus is the response of /v1/acl/replication.
 type ReplicationStatus = apitypes.ReplicationStatus
 
-// copier is how copying from the primary datacenter goes on this server.
-type copier struct {
-	mu              sync.Mutex
-	current, failed time.Time // when the copy was last the same as the original; the last error
-	problem         string
+// replicator is how copying from the primary datacenter goes on this server.
+type replicator struct {
+	mu                       sync.Mutex
+	lastSuccess, lastFailure time.Time // when the copy was last the same as the original; the last error
+	lastErr                  string
 
 	// compared means that the rows were compared since the last error. Until then an
 	// equal index proves nothing: a rebuilt primary may have reached the same one.
@@ -32,9 +32,9 @@ type copier struct {
 
 // The pace of replication.
 const (
-	copyPause    = 500 * time.Millisecond // between two rounds; doubled after each error
-	maxCopyPause = 8 * time.Second
-	maxCopyWait  = time.Minute // for a change
+	replicationInterval   = 500 * time.Millisecond // between two rounds; doubled after each error
+	maxReplicationBackoff = 8 * time.Second
+	maxExportWait         = time.Minute // for a change
 )
 
 // Replication returns how copying goes.
@@ -42,13 +42,13 @@ func (g *Guard) Replication() ReplicationStatus {
 	if !g.Secondary() {
 		return ReplicationStatus{}
 	}
-	g.copier.mu.Lock()
-	defer g.copier.mu.Unlock()
+	g.replicator.mu.Lock()
+	defer g.replicator.mu.Unlock()
 	index := g.Store.View().ACL.Copy.Index
 	s := ReplicationStatus{
 		Enabled: true, Running: g.Tokens.For(Replication).Secret != "", SourceDatacenter: g.Primary, ReplicationType: "policies",
 		ReplicatedIndex: index, ReplicatedRoleIndex: index,
-		LastSuccess: g.copier.current, LastError: g.copier.failed, LastErrorMessage: g.copier.problem,
+		LastSuccess: g.replicator.lastSuccess, LastError: g.replicator.lastFailure, LastErrorMessage: g.replicator.lastErr,
 	}
 	if g.CopyTokens {
 		s.ReplicationType, s.ReplicatedTokenIndex = "tokens", index
@@ -59,38 +59,38 @@ func (g *Guard) Replication() ReplicationStatus {
 // copyAge returns how long ago the copy was current. After a start it counts as
 // too old, but not as unknown: it is in the log, and has lost nothing.
 func (g *Guard) copyAge() time.Duration {
-	g.copier.mu.Lock()
-	defer g.copier.mu.Unlock()
-	if g.copier.current.IsZero() {
+	g.replicator.mu.Lock()
+	defer g.replicator.mu.Unlock()
+	if g.replicator.lastSuccess.IsZero() {
 		return g.Trust.TTL + g.clock()
 	}
-	return g.Now().Sub(g.copier.current)
+	return g.Now().Sub(g.replicator.lastSuccess)
 }
 
 // replicate follows the primary datacenter until ctx ends. Only the leader
 // copies. The other servers ask too, to know how old their copy is.
 func (g *Guard) replicate(ctx context.Context) {
-	for wait := copyPause; pause(ctx, wait); {
-		asked := g.Now()
-		same, err := g.copyOnce(ctx)
-		c := &g.copier
+	for wait := replicationInterval; sleep(ctx, wait); {
+		start := g.Now()
+		upToDate, err := g.replicateOnce(ctx)
+		c := &g.replicator
 		c.compared = c.compared && err == nil
 		c.mu.Lock()
-		if wait = min(2*wait, maxCopyPause); err == nil || errors.Is(err, errNoReplicationToken) {
-			wait = copyPause
+		if wait = min(2*wait, maxReplicationBackoff); err == nil || errors.Is(err, errNoReplicationToken) {
+			wait = replicationInterval
 		}
-		if same {
-			c.current = asked
+		if upToDate {
+			c.lastSuccess = start
 		}
 		if err != nil && ctx.Err() == nil {
-			if c.problem != err.Error() || c.current.After(c.failed) {
+			if c.lastErr != err.Error() || c.lastSuccess.After(c.lastFailure) {
 				level := slog.LevelWarn
 				if errors.Is(err, errUnrelated) {
 					level = slog.LevelError
 				}
 				g.Log.Log(ctx, level, "acl: cannot copy from the primary datacenter", "datacenter", g.Primary, "error", err)
 			}
-			c.failed, c.problem = g.Now(), err.Error()
+			c.lastFailure, c.lastErr = g.Now(), err.Error()
 		}
 		c.mu.Unlock()
 	}
@@ -109,7 +109,7 @@ const copyResetFile = "acl-replication-reset"
 // the tokens and policies.
 func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
 	loss := s.LossBy(e)
-	if loss.Unrelated && !g.takeReset(copyResetFile, s.Copy.Index) {
+	if loss.Unrelated && !g.consumeResetFile(copyResetFile, s.Copy.Index) {
 		return fmt.Errorf("%w: it lacks %d of the %d tokens, policies and roles that were copied from it. "+
 			"To keep them, run 'praetor snapshot save' in %s and 'praetor snapshot restore' in %s. "+
 			"To delete them, write %d into the file %s in the data directory of %s",
@@ -122,19 +122,19 @@ func (g *Guard) checkLoss(s *acl.State, e acl.Export) error {
 	return nil
 }
 
-// copyOnce waits for a change in the primary, and copies it. It reports whether
+// replicateOnce waits for a change in the primary, and copies it. It reports whether
 // the copy is then at least as new as the primary was at the call.
-func (g *Guard) copyOnce(ctx context.Context) (same bool, err error) {
+func (g *Guard) replicateOnce(ctx context.Context) (upToDate bool, err error) {
 	token, leading := g.Tokens.For(Replication), g.Leading()
 	if token.Secret == "" {
 		return false, errNoReplicationToken
 	}
-	s, wait := g.Store.View().ACL, min(g.Trust.TTL/4, maxCopyWait)
+	s, wait := g.Store.View().ACL, min(g.Trust.TTL/4, maxExportWait)
 	if g.copyAge() > g.Trust.TTL/2 {
 		wait = time.Millisecond
 	}
 	have := s.Copy
-	if have.Tokens != g.CopyTokens || leading && !g.copier.compared {
+	if have.Tokens != g.CopyTokens || leading && !g.replicator.compared {
 		have.Index = 0
 	}
 	var e acl.Export
@@ -145,13 +145,13 @@ func (g *Guard) copyOnce(ctx context.Context) (same bool, err error) {
 		return true, nil
 	}
 	if !leading {
-		pause(ctx, 2*copyPause) // for the leader to copy it
+		sleep(ctx, 2*replicationInterval) // for the leader to copy it
 		return g.Store.View().ACL.Copy.Index >= e.Index && e.Index >= have.Index, nil
 	}
 	if err := g.checkLoss(s, e); err != nil {
 		return false, err
 	}
-	g.copier.compared = true
+	g.replicator.compared = true
 	// s is from before the question. If another leader has copied since, its
 	// export may be the newer one, and the first command fails.
 	for {
@@ -184,14 +184,14 @@ func (g *Guard) export(r *http.Request) (e acl.Export, err error) {
 	if tokens {
 		need = acl.ACL.Write("") // they come with their secrets
 	}
-	look := func(w *radix.Waiter) error {
+	readExport := func(w *radix.Waiter) error {
 		if err := g.Confirm(r.Context()); err != nil {
 			return err
 		}
 		s := g.Store.View().ACL
-		who, err := g.Caller(r.Context(), CredentialOf(r), nil)
+		caller, err := g.Caller(r.Context(), CredentialOf(r), nil)
 		if err == nil {
-			err = who.Require(need)
+			err = caller.Require(need)
 		}
 		if err == nil {
 			e = s.Export(tokens, w)
@@ -202,9 +202,9 @@ func (g *Guard) export(r *http.Request) (e acl.Export, err error) {
 	defer wake()
 	w := radix.NewWaiter(wake)
 	defer w.Stop()
-	if err = look(w); err == nil && e.Index == have {
-		pause(changed, min(wait, maxCopyWait))
-		err = look(nil)
+	if err = readExport(w); err == nil && e.Index == have {
+		sleep(changed, min(wait, maxExportWait))
+		err = readExport(nil)
 	}
 	if e.Index == have || q.Get("rows") != "true" {
 		e.Rows = nil

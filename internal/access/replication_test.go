@@ -17,21 +17,21 @@ import (
 	"praetor/internal/state"
 )
 
-// soleServer is the Store of a cluster with one server.
-type soleServer struct{ view *state.View }
+// singleServer is the Store of a cluster with one server.
+type singleServer struct{ view *state.View }
 
-func (s *soleServer) View() *state.View                           { return s.view }
-func (*soleServer) Barrier(context.Context, state.ReadMode) error { return nil }
-func (*soleServer) Contact() (bool, time.Duration)                { return true, 0 }
+func (s *singleServer) View() *state.View                           { return s.view }
+func (*singleServer) Barrier(context.Context, state.ReadMode) error { return nil }
+func (*singleServer) Contact() (bool, time.Duration)                { return true, 0 }
 
-func (s *soleServer) Write(_ context.Context, cmd []byte) (res state.Result, err error) {
+func (s *singleServer) Write(_ context.Context, cmd []byte) (res state.Result, err error) {
 	s.view, res, _, err = s.view.Apply(cmd)
 	return res, err
 }
 
-// secondary returns a guard that has copied a primary with the token "old", and a
+// newSecondary returns a guard that has copied a primary with the token "old", and a
 // function that replaces that primary by a new one with another token.
-func secondary(t *testing.T) (g *Guard, rebuild func(secret string)) {
+func newSecondary(t *testing.T) (g *Guard, rebuild func(secret string)) {
 	var primary *acl.State
 	rebuild = func(secret string) {
 		primary, _, _ = acl.New().Apply(uint64(len(secret)), acl.Put(acl.OpBootstrap, acl.Management("id-"+secret, secret, "", time.Time{})))
@@ -39,52 +39,52 @@ func secondary(t *testing.T) (g *Guard, rebuild func(secret string)) {
 	rebuild("old")
 	g = New(Config{
 		Datacenter: "dc2", Primary: "dc1", CopyTokens: true, Tokens: new(Tokens), Dir: t.TempDir(), Now: time.Now,
-		Store: &soleServer{state.NewMachine().View}, Leading: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
-		Ask: func(*http.Request) (*http.Response, error) {
+		Store: &singleServer{state.NewMachine().View}, Leading: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
+		Send: func(*http.Request) (*http.Response, error) {
 			w := httptest.NewRecorder()
 			err := json.NewEncoder(w).Encode(primary.Export(true, nil))
 			return w.Result(), err
 		},
 	})
 	g.Tokens.Set(Replication, "old")
-	if _, err := g.copyOnce(t.Context()); err != nil {
+	if _, err := g.replicateOnce(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return g, rebuild
 }
 
-func writeReset(t *testing.T, g *Guard, name string, index uint64) {
+func writeResetFile(t *testing.T, g *Guard, name string, index uint64) {
 	if err := os.WriteFile(filepath.Join(g.Dir, name), fmt.Appendln(nil, index), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestARebuiltPrimaryDeletesTheCopyOnlyAfterAReset(t *testing.T) {
-	g, rebuild := secondary(t)
-	rebuild("new")            // at the same index
-	g.copier.compared = false // as after the errors of the outage
+func TestReplicationFromRebuiltPrimaryRequiresReset(t *testing.T) {
+	g, rebuild := newSecondary(t)
+	rebuild("new")                // at the same index
+	g.replicator.compared = false // as after the errors of the outage
 	s := g.Store.View().ACL
-	writeReset(t, g, copyResetFile, s.Copy.Index+1)
+	writeResetFile(t, g, copyResetFile, s.Copy.Index+1)
 	for range 2 { // with a wrong index, and without a file
-		if _, err := g.copyOnce(t.Context()); !errors.Is(err, errUnrelated) || g.Store.View().ACL != s {
+		if _, err := g.replicateOnce(t.Context()); !errors.Is(err, errUnrelated) || g.Store.View().ACL != s {
 			t.Fatalf("the copy is not protected: %v", err)
 		}
 	}
-	writeReset(t, g, copyResetFile, s.Copy.Index)
-	if _, err := g.copyOnce(t.Context()); err != nil || g.Store.View().ACL.BySecret("old", nil) != nil {
+	writeResetFile(t, g, copyResetFile, s.Copy.Index)
+	if _, err := g.replicateOnce(t.Context()); err != nil || g.Store.View().ACL.BySecret("old", nil) != nil {
 		t.Errorf("after the reset: %v", err)
 	}
 }
 
-func TestAPromotedSecondaryBootstrapsOnlyAfterAReset(t *testing.T) {
-	g, _ := secondary(t)
+func TestPromotedSecondaryBootstrapsOnlyAfterReset(t *testing.T) {
+	g, _ := newSecondary(t)
 	g.Primary = g.Datacenter
 	g.Tokens.Set(Initial, "old")
 	token := acl.Management("id-new", "new", "", time.Time{})
 	if _, err := g.Bootstrap(t.Context(), token); !errors.Is(err, acl.ErrDenied) {
 		t.Fatalf("bootstrap: %v", err)
 	}
-	writeReset(t, g, resetFile, g.Store.View().ACL.ResetIndex())
+	writeResetFile(t, g, resetFile, g.Store.View().ACL.ResetIndex())
 	if _, err := g.Bootstrap(t.Context(), token); err != nil {
 		t.Errorf("after the reset: %v", err)
 	}

@@ -52,22 +52,22 @@ const maxSecret = 512
 // those that were set over HTTP.
 type Tokens struct {
 	Node    string
-	Keep    func([]byte) error // makes the tokens that were set durable; nil: they end with the agent
+	Persist func([]byte) error // makes the tokens that were set durable; nil: they end with the agent
 	Changed func()             // may be nil
 
-	mu              sync.RWMutex
-	configured, set Secrets
+	mu                    sync.RWMutex
+	configured, overrides Secrets
 }
 
 // Restore takes what Keep was last given. Anything else is an error: a token that is
 // lost would be replaced by the configured or the default one.
-func (t *Tokens) Restore(kept []byte) error {
+func (t *Tokens) Restore(data []byte) error {
 	var found map[Purpose]*string
-	intact := json.Unmarshal(kept, &found) == nil && found != nil
+	intact := json.Unmarshal(data, &found) == nil && found != nil
 	for _, secret := range found { // unordered: all must pass
 		intact = intact && secret != nil && CheckSecret(*secret) == nil && *secret == strings.TrimSpace(*secret)
 	}
-	if !intact || json.Unmarshal(kept, &t.set) != nil { // its error may quote a secret
+	if !intact || json.Unmarshal(data, &t.overrides) != nil { // its error may quote a secret
 		return errors.New("it is not a JSON object of tokens")
 	}
 	return nil
@@ -76,10 +76,10 @@ func (t *Tokens) Restore(kept []byte) error {
 // Configure takes the tokens of the configuration. A token that was set over
 // HTTP stays, unless a reload has changed the same one in the configuration.
 func (t *Tokens) Configure(configured Secrets) error {
-	return t.change(func(set Secrets) {
-		for p := range set {
+	return t.update(func(overrides Secrets) {
+		for p := range overrides {
 			if t.configured != nil && t.configured[p] != configured[p] {
-				delete(set, p)
+				delete(overrides, p)
 			}
 		}
 		t.configured = Secrets{}
@@ -89,24 +89,24 @@ func (t *Tokens) Configure(configured Secrets) error {
 
 // Set sets a token. "" clears it.
 func (t *Tokens) Set(p Purpose, secret string) error {
-	return t.change(func(set Secrets) { set[p] = secret })
+	return t.update(func(overrides Secrets) { overrides[p] = secret })
 }
 
-func (t *Tokens) change(edit func(set Secrets)) error {
+func (t *Tokens) update(edit func(overrides Secrets)) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	set, configured := Secrets{}, t.configured
-	maps.Copy(set, t.set)
-	edit(set)
-	same := maps.Equal(set, t.set)
-	if t.Keep != nil && !same {
-		text, _ := json.Marshal(set) // strings always can
-		if err := t.Keep(text); err != nil {
+	overrides, configured := Secrets{}, t.configured
+	maps.Copy(overrides, t.overrides)
+	edit(overrides)
+	same := maps.Equal(overrides, t.overrides)
+	if t.Persist != nil && !same {
+		data, _ := json.Marshal(overrides) // strings always can
+		if err := t.Persist(data); err != nil {
 			t.configured = configured // so that the next reload sees the change again
 			return fmt.Errorf("keep the agent's tokens: %w", err)
 		}
 	}
-	t.set = set
+	t.overrides = overrides
 	if t.Changed != nil && !(same && maps.Equal(configured, t.configured)) {
 		t.Changed()
 	}
@@ -116,7 +116,7 @@ func (t *Tokens) change(edit func(set Secrets)) error {
 // For returns the token for a purpose.
 func (t *Tokens) For(p Purpose) Credential {
 	t.mu.RLock()
-	secret, ok := t.set[p]
+	secret, ok := t.overrides[p]
 	if !ok {
 		secret = t.configured[p]
 	}
@@ -135,9 +135,9 @@ func (t *Tokens) For(p Purpose) Credential {
 func (t *Tokens) ForUsers(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c := t.For(Default); c.Secret != "" && CredentialOf(r).Secret == "" {
-			r = c.On(r)
+			r = c.ApplyTo(r)
 		} else if r.Header.Get(headerOrigin) != "" { // only an agent may call a token its own
-			r = Credential{Secret: CredentialOf(r).Secret}.On(r)
+			r = Credential{Secret: CredentialOf(r).Secret}.ApplyTo(r)
 		}
 		h.ServeHTTP(w, r)
 	})

@@ -11,8 +11,8 @@ var (
 	ErrNotFound = errors.New("ACL not found") // the token is unknown, deleted or expired
 )
 
-// IsRefusal reports whether an error is one of ErrDenied and ErrNotFound.
-func IsRefusal(err error) bool { return errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound) }
+// IsForbidden reports whether an error is one of ErrDenied and ErrNotFound.
+func IsForbidden(err error) bool { return errors.Is(err, ErrDenied) || errors.Is(err, ErrNotFound) }
 
 // A Caller is who makes a request. Without access control the Caller is nil,
 // and may do everything.
@@ -23,7 +23,7 @@ type Caller struct {
 }
 
 // Decide answers a question, with the reason.
-func (c *Caller) Decide(q Question) Decision {
+func (c *Caller) Decide(q Request) Decision {
 	if c == nil {
 		return Decision{Allow: true}
 	}
@@ -31,20 +31,20 @@ func (c *Caller) Decide(q Question) Decision {
 }
 
 // May reports whether the caller has the access.
-func (c *Caller) May(q Question) bool { return c.Decide(q).Allow }
+func (c *Caller) May(q Request) bool { return c.Decide(q).Allow }
 
 // Require returns an ErrDenied for the first access that the caller lacks. It
 // says which token lacks what, and why.
-func (c *Caller) Require(questions ...Question) error {
-	for _, q := range questions {
+func (c *Caller) Require(requests ...Request) error {
+	for _, q := range requests {
 		if d := c.Decide(q); !d.Allow {
-			return c.refusal(q, d)
+			return c.deniedError(q, d)
 		}
 	}
 	return nil
 }
 
-func (c *Caller) refusal(q Question, d Decision) error {
+func (c *Caller) deniedError(q Request, d Decision) error {
 	switch {
 	case c.Token == nil:
 		return fmt.Errorf("%w: no server can tell what this token may do, and acl.down_policy does not grant %v", ErrDenied, q)

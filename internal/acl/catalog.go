@@ -18,16 +18,16 @@ func (c *Caller) SeesInstance(i catalog.Instance) bool {
 }
 
 // SeesCheck reports whether the caller may know of a check in the catalog.
-func (c *Caller) SeesCheck(k *catalog.Check) bool {
-	return c.May(Node.Read(k.Node)) && (k.ServiceID == "" || c.May(Service.Read(k.ServiceName)))
+func (c *Caller) SeesCheck(check *catalog.Check) bool {
+	return c.May(Node.Read(check.Node)) && (check.ServiceID == "" || c.May(Service.Read(check.ServiceName)))
 }
 
 // OwnerOf returns the question for access to what a check belongs to.
-func OwnerOf(k *catalog.Check, a Access) Question {
-	if k.ServiceID == "" {
-		return Question{Resource: Node, Access: a, Name: k.Node}
+func OwnerOf(check *catalog.Check, a Access) Request {
+	if check.ServiceID == "" {
+		return Request{Resource: Node, Access: a, Name: check.Node}
 	}
-	return Question{Resource: Service, Access: a, Name: k.ServiceName}
+	return Request{Resource: Service, Access: a, Name: check.ServiceName}
 }
 
 // RequireRegister returns an error unless the caller may write all that a
@@ -38,36 +38,36 @@ func (c *Caller) RequireRegister(cat *catalog.State, r catalog.Registration) err
 	}
 	r = r.Normalize()
 	node, rows := r.Node.Node, cat.Txn()
-	var needs []Question
+	var required []Request
 	if changesNode(rows.Node(node, ""), r) {
-		needs = append(needs, Node.Write(node))
+		required = append(required, Node.Write(node))
 		if renamed, _ := cat.NodeByID(r.Node.ID, nil); renamed != nil {
-			needs = append(needs, Node.Write(renamed.Node))
+			required = append(required, Node.Write(renamed.Node))
 		}
 	}
 	if r.Service != nil {
-		needs = append(needs, Service.Write(r.Service.Service))
+		required = append(required, Service.Write(r.Service.Service))
 		if old := rows.Service(node, r.Service.ID); old != nil {
-			needs = append(needs, Service.Write(old.Service))
+			required = append(required, Service.Write(old.Service))
 		}
 	}
-	for _, k := range r.Checks {
-		if old := rows.Check(node, k.CheckID); old != nil {
-			needs = append(needs, OwnerOf(old, Write))
+	for _, check := range r.Checks {
+		if old := rows.Check(node, check.CheckID); old != nil {
+			required = append(required, OwnerOf(old, Write))
 		}
-		switch s := rows.Service(node, k.ServiceID); {
-		case k.CheckID == catalog.SerfHealth: // the health of the whole node, whatever service it names
-			needs = append(needs, Node.Write(node))
+		switch s := rows.Service(node, check.ServiceID); {
+		case check.CheckID == catalog.SerfHealth: // the health of the whole node, whatever service it names
+			required = append(required, Node.Write(node))
 		case s != nil:
-			needs = append(needs, Service.Write(s.Service))
-		case r.Service == nil || r.Service.ID != k.ServiceID:
-			needs = append(needs, Node.Write(node))
+			required = append(required, Service.Write(s.Service))
+		case r.Service == nil || r.Service.ID != check.ServiceID:
+			required = append(required, Node.Write(node))
 		}
 	}
-	if len(needs) == 0 { // it changes nothing, but would still fill the log
-		needs = append(needs, Node.Write(node))
+	if len(required) == 0 { // it changes nothing, but would still fill the log
+		required = append(required, Node.Write(node))
 	}
-	return c.Require(needs...)
+	return c.Require(required...)
 }
 
 // changesNode reports whether a registration adds or changes its node.
@@ -83,14 +83,14 @@ func changesNode(old *catalog.Node, r catalog.Registration) bool {
 // RequireDeregister returns an error unless the caller may write the node, or
 // the service that is removed or whose check is.
 func (c *Caller) RequireDeregister(cat *catalog.State, d catalog.Deregistration) error {
-	need := Node.Write(d.Node)
-	if c.May(need) {
+	required := Node.Write(d.Node)
+	if c.May(required) {
 		return nil
 	}
 	if s := cat.Txn().Service(d.Node, d.ServiceID); s != nil {
-		need = Service.Write(s.Service)
-	} else if k := cat.Check(d.Node, d.CheckID); k != nil && d.ServiceID == "" {
-		need = OwnerOf(k, Write)
+		required = Service.Write(s.Service)
+	} else if check := cat.Check(d.Node, d.CheckID); check != nil && d.ServiceID == "" {
+		required = OwnerOf(check, Write)
 	}
-	return c.Require(need)
+	return c.Require(required)
 }

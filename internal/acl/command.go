@@ -54,9 +54,9 @@ func (o *Object) UnmarshalJSON(b []byte) error {
 		return err
 	}
 	for _, r := range []Row{new(Token), new(Policy), new(Role), new(AuthMethod), new(BindingRule)} {
-		if text, ok := byKind[r.Kind()]; ok {
+		if data, ok := byKind[r.Kind()]; ok {
 			o.Row = r
-			return json.Unmarshal(text, r)
+			return json.Unmarshal(data, r)
 		}
 	}
 	return errors.New("a row of an unknown kind")
@@ -64,8 +64,8 @@ func (o *Object) UnmarshalJSON(b []byte) error {
 
 // AppendCommand encodes a command. It fails for a time that JSON cannot hold.
 func AppendCommand(b []byte, c Command) ([]byte, error) {
-	text, err := json.Marshal(c)
-	return append(append(b, commandVersion), text...), err
+	data, err := json.Marshal(c)
+	return append(append(b, commandVersion), data...), err
 }
 
 // DecodeCommand is the inverse of AppendCommand.
@@ -137,7 +137,7 @@ func (t *txn) write(s *State, r Row, update bool) error {
 	case !update && exists:
 		return fmt.Errorf("Invalid %s: %.140q is already in use", r.Kind(), r.id())
 	}
-	if err := r.admit(s); err != nil {
+	if err := r.validate(s); err != nil {
 		return err
 	}
 	return t.store(r)
@@ -155,14 +155,14 @@ func (t *txn) store(r Row) error {
 // seal stamps and compiles a row. old is the row that it replaces, or nil.
 func seal(r Row, index uint64, old Row) error {
 	*r.stamp() = Stamp{}
-	text, err := json.Marshal(r)
+	data, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	if len(text) > MaxRow {
-		return fmt.Errorf("Invalid %s: it has %d bytes, at most %d are taken", r.Kind(), len(text), MaxRow)
+	if len(data) > MaxRow {
+		return fmt.Errorf("Invalid %s: it has %d bytes, at most %d are taken", r.Kind(), len(data), MaxRow)
 	}
-	sum := sha256.Sum256(text)
+	sum := sha256.Sum256(data)
 	*r.stamp() = Stamp{sum[:], index, index}
 	if old != nil {
 		r.stamp().CreateIndex = old.stamp().CreateIndex
@@ -174,7 +174,7 @@ func seal(r Row, index uint64, old Row) error {
 func (t *txn) delete(s *State, refs []Ref) error {
 	for _, ref := range refs {
 		method := find[*AuthMethod](s, ref.key(), nil)
-		if method == nil && builtIn(ref.ID) {
+		if method == nil && isBuiltIn(ref.ID) {
 			return fmt.Errorf("Delete operation not permitted on the builtin %s %s", ref.Kind, ref.ID)
 		}
 		if t.remove(ref); method == nil {
@@ -185,9 +185,9 @@ func (t *txn) delete(s *State, refs []Ref) error {
 				t.remove(RefOf(b))
 			}
 		}
-		for _, k := range All[*Token](s, nil) {
-			if strings.EqualFold(k.AuthMethod, method.Name) && (k.Local || !s.Copy.Tokens) {
-				t.remove(RefOf(k))
+		for _, token := range All[*Token](s, nil) {
+			if strings.EqualFold(token.AuthMethod, method.Name) && (token.Local || !s.Copy.Tokens) {
+				t.remove(RefOf(token))
 			}
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// A Question asks for access to one thing.
-type Question struct {
+// A Request asks for access to one thing.
+type Request struct {
 	Resource Resource
 	Access   Access
 	Name     string
@@ -15,9 +15,9 @@ type Question struct {
 }
 
 // DeleteTree returns the question whether all keys with a prefix may be deleted.
-func DeleteTree(prefix string) Question { return Question{Key, Write, prefix, true} }
+func DeleteTree(prefix string) Request { return Request{Key, Write, prefix, true} }
 
-func (q Question) String() string {
+func (q Request) String() string {
 	s := fmt.Sprintf("'%s:%v'", q.Resource, q.Access)
 	if q.Resource.named() {
 		s += fmt.Sprintf(" on %q", q.Name)
@@ -44,24 +44,24 @@ func (d Decision) Reason() string {
 
 // Decide answers a question. One rule decides alone, whichever set it is in.
 // Without a rule, the default policy does; but it never opens access control itself.
-func Decide(sets []*Ruleset, allowByDefault bool, q Question) Decision {
+func Decide(sets []*Ruleset, allowByDefault bool, q Request) Decision {
 	l := Label{q.Resource, q.Tree, q.Resource.fold(q.Name)}
 	d := Decision{Allow: allowByDefault && q.Resource != ACL}
-	if r := winner(sets, l); r != nil {
+	if r := decidingRule(sets, l); r != nil {
 		d = Decision{r.Access >= q.Access, r}
 	}
 	if d.Allow && q.Tree {
-		if r := exception(sets, l, q.Access); r != nil {
+		if r := stricterRuleBelow(sets, l, q.Access); r != nil {
 			return Decision{false, r}
 		}
 	}
 	return d
 }
 
-// winner returns the rule that decides about a label, or nil.
-func winner(sets []*Ruleset, l Label) (best *Rule) {
+// decidingRule returns the rule that decides about a label, or nil.
+func decidingRule(sets []*Ruleset, l Label) (best *Rule) {
 	for _, s := range sets {
-		if r := s.nearest(l); r != nil && (best == nil || r.precedes(best)) {
+		if r := s.bestMatch(l); r != nil && (best == nil || r.precedes(best)) {
 			best = r
 		}
 	}
@@ -76,17 +76,17 @@ func (r *Rule) precedes(other *Rule) bool {
 	case len(r.Name) != len(other.Name):
 		return len(r.Name) > len(other.Name) // the longer prefix wins
 	}
-	return r.Access.beats(other.Access) // deny, then write, list and read
+	return r.Access.overrides(other.Access) // deny, then write, list and read
 }
 
-// exception returns a rule below a prefix that grants less than need, or nil.
-func exception(sets []*Ruleset, l Label, need Access) *Rule {
+// stricterRuleBelow returns a rule below a prefix that grants less than need, or nil.
+func stricterRuleBelow(sets []*Ruleset, l Label, need Access) *Rule {
 	for _, s := range sets {
 		for _, r := range s.rules {
 			if r.Resource != l.Resource || !strings.HasPrefix(r.Name, l.Name) {
 				continue
 			}
-			if w := winner(sets, r.Label); w.Access < need {
+			if w := decidingRule(sets, r.Label); w.Access < need {
 				return w
 			}
 		}
@@ -94,31 +94,31 @@ func exception(sets []*Ruleset, l Label, need Access) *Rule {
 	return nil
 }
 
-// Hidden returns the rules that would allow what was asked, if no other rule
+// ShadowedRules returns the rules that would allow what was asked, if no other rule
 // preceded them.
-func Hidden(sets []*Ruleset, q Question) (hidden []*Rule) {
+func ShadowedRules(sets []*Ruleset, q Request) (shadowed []*Rule) {
 	name := q.Resource.fold(q.Name)
 	for _, s := range sets {
 		for _, r := range s.rules {
 			covers := r.Name == name || r.Prefix && strings.HasPrefix(name, r.Name)
 			if r.Resource == q.Resource && covers && r.Access >= q.Access {
-				hidden = append(hidden, r)
+				shadowed = append(shadowed, r)
 			}
 		}
 	}
-	return hidden
+	return shadowed
 }
 
-// Surprises has a sentence for each rule that takes away what another set grants.
+// ShadowWarnings has a sentence for each rule that takes away what another set grants.
 // People expect that one more policy can only add rights.
-func Surprises(sets []*Ruleset) (sentences []string) {
+func ShadowWarnings(sets []*Ruleset) (warnings []string) {
 	for i, s := range sets {
 		others := slices.Concat(sets[:i], sets[i+1:])
 		for _, r := range s.rules {
-			if o := winner(others, r.Label); o != nil && o.Access > r.Access && r.precedes(o) {
-				sentences = append(sentences, fmt.Sprintf("the rule %v hides %v", r, o))
+			if o := decidingRule(others, r.Label); o != nil && o.Access > r.Access && r.precedes(o) {
+				warnings = append(warnings, fmt.Sprintf("the rule %v hides %v", r, o))
 			}
 		}
 	}
-	return sentences
+	return warnings
 }

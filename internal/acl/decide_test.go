@@ -17,34 +17,34 @@ import (
 //	delete PREFIX                may all these keys be deleted?
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(*testing.T) func(script.Command) string {
-		var who Caller
+		var caller Caller
 		return func(c script.Command) string {
 			q := DeleteTree(c.Args[0])
 			switch c.Verb {
 			case "default":
-				who = Caller{AllowByDefault: c.Args[0] == "allow"}
+				caller = Caller{AllowByDefault: c.Args[0] == "allow"}
 				return ""
 			case "policy":
 				s, err := Parse(c.Args[0], c.Input)
 				if err != nil {
 					return err.Error()
 				}
-				who.Rules = append(who.Rules, s)
-				return strings.Join(Surprises(who.Rules), "\n")
+				caller.Rules = append(caller.Rules, s)
+				return strings.Join(ShadowWarnings(caller.Rules), "\n")
 			case "may":
 				var err error
-				if q, err = ParseQuestion(c.Args[0], c.Args[1], strings.Join(c.Args[2:], "")); err != nil {
+				if q, err = ParseRequest(c.Args[0], c.Args[1], strings.Join(c.Args[2:], "")); err != nil {
 					return err.Error()
 				}
 			}
-			d := who.Decide(q)
+			d := caller.Decide(q)
 			return fmt.Sprintf("%v: %s", d.Allow, d.Reason())
 		}
 	})
 }
 
-// obvious decides as the manual says, step by step.
-func obvious(rules []Rule, allow bool, name string, need Access) bool {
+// oracleDecide decides as the manual says, step by step.
+func oracleDecide(rules []Rule, allow bool, name string, need Access) bool {
 	labels := []Label{{Key, false, name}}
 	for n := len(name); n >= 0; n-- {
 		labels = append(labels, Label{Key, true, name[:n]})
@@ -61,7 +61,7 @@ func obvious(rules []Rule, allow bool, name string, need Access) bool {
 	return allow
 }
 
-func TestDecisionsAreThoseOfTheOracle(t *testing.T) {
+func TestDecideMatchesOracle(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	names := []string{"", "a", "b", "aa", "ab", "ba", "aab", "aba"}
 	for range 3000 {
@@ -71,7 +71,7 @@ func TestDecisionsAreThoseOfTheOracle(t *testing.T) {
 			text := ""
 			for range rng.IntN(5) {
 				r := Rule{Label: Label{Key, rng.IntN(3) > 0, names[rng.IntN(len(names))]}, Access: Access(rng.IntN(4))}
-				all, text = append(all, r), text+rule(map[bool]string{false: "key", true: "key_prefix"}[r.Prefix], r.Name, r.Access)
+				all, text = append(all, r), text+formatRule(map[bool]string{false: "key", true: "key_prefix"}[r.Prefix], r.Name, r.Access)
 			}
 			s, err := Parse("p", text)
 			if err != nil {
@@ -82,15 +82,15 @@ func TestDecisionsAreThoseOfTheOracle(t *testing.T) {
 		allow := rng.IntN(2) == 0
 		for _, name := range names {
 			for need := Read; need <= Write; need++ {
-				if got := Decide(sets, allow, Question{Key, need, name, false}); got.Allow != obvious(all, allow, name, need) {
+				if got := Decide(sets, allow, Request{Key, need, name, false}); got.Allow != oracleDecide(all, allow, name, need) {
 					t.Fatalf("%v on %q with %v: %v", need, name, all, got.Reason())
 				}
 			}
-			tree := true // every key below it may be written
+			wantTree := true // every key below it may be written
 			for _, key := range names {
-				tree = tree && (!strings.HasPrefix(key, name) || obvious(all, allow, key, Write) && obvious(all, allow, key+"z", Write))
+				wantTree = wantTree && (!strings.HasPrefix(key, name) || oracleDecide(all, allow, key, Write) && oracleDecide(all, allow, key+"z", Write))
 			}
-			if got := Decide(sets, allow, DeleteTree(name)); got.Allow != tree {
+			if got := Decide(sets, allow, DeleteTree(name)); got.Allow != wantTree {
 				t.Fatalf("delete %q with %v: %v", name, all, got.Reason())
 			}
 		}
@@ -110,7 +110,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		for _, r := range s.rules {
-			if got := s.nearest(r.Label); got != r {
+			if got := s.bestMatch(r.Label); got != r {
 				t.Fatalf("%v decides instead of %v", got, r)
 			}
 		}
@@ -120,7 +120,7 @@ func FuzzParse(f *testing.F) {
 func BenchmarkDecide(b *testing.B) {
 	var text strings.Builder
 	for i := range 1000 {
-		text.WriteString(rule("key_prefix", fmt.Sprintf("team/%d/", i), Write))
+		text.WriteString(formatRule("key_prefix", fmt.Sprintf("team/%d/", i), Write))
 	}
 	s, _ := Parse("p", text.String())
 	for b.Loop() {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// A Place says where a backup is restored.
-type Place struct {
+// A RestoreTarget says where a backup is restored.
+type RestoreTarget struct {
 	Secondary bool // in a secondary datacenter
 	Moved     bool // in a datacenter with another name than the one that saved it
 }
@@ -18,7 +18,7 @@ const (
 	policyScope scope = iota // policies and roles
 	globalScope              // global tokens
 	localScope               // local tokens, auth methods and binding rules: never replicated
-	scopes
+	numScopes
 )
 
 func scopeOf(r Row) scope {
@@ -36,67 +36,67 @@ func scopeOf(r Row) scope {
 // isCopy reports whether the global rows of s were replicated from another datacenter.
 func (s *State) isCopy() bool { return s.Copied > s.Bootstrap }
 
-// keeps returns, for each scope, why a restore keeps the present rows, or "" if it
+// keepReasons returns, for each scope, why a restore keeps the present rows, or "" if it
 // takes those of the backup.
-func (s *State) keeps(saved *State, p Place) (why [scopes]string) {
+func (s *State) keepReasons(saved *State, target RestoreTarget) (reasons [numScopes]string) {
 	if !saved.Used() || saved.ResetIndex() == 0 && s.ResetIndex() > 0 {
 		const tooOld = "the backup is from before the first token"
-		return [scopes]string{tooOld, tooOld, tooOld}
+		return [numScopes]string{tooOld, tooOld, tooOld}
 	}
-	if p.Moved && p.Secondary != saved.isCopy() {
-		why[localScope] = "it is local to a datacenter, and the backup is from another one"
+	if target.Moved && target.Secondary != saved.isCopy() {
+		reasons[localScope] = "it is local to a datacenter, and the backup is from another one"
 	}
 	switch {
-	case p.Secondary && s.isCopy(): // an older copy would bring revoked tokens back
-		why[policyScope] = "the primary datacenter owns it"
-		why[globalScope] = why[policyScope]
-	case p.Secondary || !saved.isCopy():
+	case target.Secondary && s.isCopy(): // an older copy would bring revoked tokens back
+		reasons[policyScope] = "the primary datacenter owns it"
+		reasons[globalScope] = reasons[policyScope]
+	case target.Secondary || !saved.isCopy():
 	case saved.Copy.Index == 0: // half of a change may grant too much
-		why[policyScope] = "the backup is from a secondary datacenter in the middle of replication"
-		why[globalScope] = why[policyScope]
+		reasons[policyScope] = "the backup is from a secondary datacenter in the middle of replication"
+		reasons[globalScope] = reasons[policyScope]
 	case !saved.Copy.Tokens:
-		why[globalScope] = "the backup is from a secondary datacenter without token replication, and has no global tokens"
+		reasons[globalScope] = "the backup is from a secondary datacenter without token replication, and has no global tokens"
 	}
-	return why
+	return reasons
 }
 
 // Merge returns the state that replaces s when a backup is restored at that index.
 // It calls note for each row that does not end up as the backup has it. It never
 // reopens the bootstrap.
-func (s *State) Merge(index uint64, saved *State, p Place, note func(name, what string)) (*State, Notifier) {
+func (s *State) Merge(index uint64, saved *State, target RestoreTarget, note func(name, what string)) (*State, Notifier) {
 	if s == nil {
 		s = New()
 	}
-	why := s.keeps(saved, p)
+	reasons := s.keepReasons(saved, target)
 	t := saved.begin()
 	for _, r := range saved.rows.All(rowPrefix, nil) {
-		if reason := why[scopeOf(r)]; reason != "" {
+		if reason := reasons[scopeOf(r)]; reason != "" {
 			if t.remove(RefOf(r)); !s.has(r) {
 				note(labelOf(r), "ACL "+string(r.Kind())+" left out: "+reason)
 			}
 		}
 	}
 	for _, r := range s.rows.All(rowPrefix, nil) {
-		if reason := why[scopeOf(r)]; reason != "" {
+		if reason := reasons[scopeOf(r)]; reason != "" {
 			if t.displace(r, note); !saved.has(r) {
 				note(labelOf(r), "ACL "+string(r.Kind())+" kept: "+reason)
 			}
 		}
 	}
 	switch {
-	case !slices.Contains(why[:], ""):
-		return s, abandoned{}
-	case why[policyScope] != "":
+	case !slices.Contains(reasons[:], ""):
+		return s, replacedState{}
+	case reasons[policyScope] != "":
 		t.Header = s.Header
-	case !p.Secondary && saved.isCopy():
+	case !target.Secondary && saved.isCopy():
 		t.keepBootstrap(index, s, note)
 	}
 	t.Index = index
 	next := t.commit()
-	if why != [scopes]string{} {
+	if reasons != [numScopes]string{} {
 		next.reportBrokenLinks(s, saved, note)
 	}
-	return next, abandoned{s}
+	return next, replacedState{s}
 }
 
 // has reports whether s has a row with the same content.
@@ -118,7 +118,7 @@ func labelOf(r Row) string {
 
 // displace stores a row, and removes the rows that have its ID or its secret.
 func (t *txn) displace(r Row, note func(name, what string)) {
-	for _, key := range append(r.aliases(), RefOf(r).key()) {
+	for _, key := range append(r.indexKeys(), RefOf(r).key()) {
 		if other, ok := t.rows.Get(key); ok {
 			t.remove(RefOf(other))
 			note(labelOf(other), "ACL "+string(other.Kind())+" left out: one that is kept has its ID or secret")
@@ -129,12 +129,12 @@ func (t *txn) displace(r Row, note func(name, what string)) {
 
 // keepBootstrap turns a secondary's state into a primary's. A secondary does not know
 // which token was the first, so the bootstrap of now stays, with its token.
-func (t *txn) keepBootstrap(index uint64, now *State, note func(name, what string)) {
-	t.Header = Header{Bootstrap: now.Bootstrap, First: now.First}
+func (t *txn) keepBootstrap(index uint64, current *State, note func(name, what string)) {
+	t.Header = Header{Bootstrap: current.Bootstrap, First: current.First}
 	if t.Bootstrap == 0 {
 		t.Bootstrap = index
 	}
-	first := Get[*Token](now, now.First, nil)
+	first := Get[*Token](current, current.First, nil)
 	if first == nil {
 		return
 	}
@@ -148,11 +148,11 @@ func (t *txn) keepBootstrap(index uint64, now *State, note func(name, what strin
 
 // reportBrokenLinks notes the tokens of s, a merge of now and saved, that have lost a
 // policy or role because they come from one state and the policies from the other.
-func (s *State) reportBrokenLinks(now, saved *State, note func(name, what string)) {
+func (s *State) reportBrokenLinks(current, saved *State, note func(name, what string)) {
 	lost := func(kind Kind, links []Link) bool {
 		return slices.ContainsFunc(links, func(l Link) bool {
-			in := func(s *State) bool { return find[Row](s, Ref{kind, l.ID}.key(), nil) != nil }
-			return !in(s) && (in(now) || in(saved))
+			existsIn := func(s *State) bool { return find[Row](s, Ref{kind, l.ID}.key(), nil) != nil }
+			return !existsIn(s) && (existsIn(current) || existsIn(saved))
 		})
 	}
 	for _, t := range All[*Token](s, nil) {

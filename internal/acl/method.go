@@ -21,12 +21,12 @@ type AuthMethod struct {
 }
 
 // Kind implements Row.
-func (*AuthMethod) Kind() Kind        { return "auth method" }
-func (m *AuthMethod) id() string      { return m.Name }
-func (*AuthMethod) aliases() []string { return nil }
-func (*AuthMethod) compile() error    { return nil }
+func (*AuthMethod) Kind() Kind          { return "auth method" }
+func (m *AuthMethod) id() string        { return m.Name }
+func (*AuthMethod) indexKeys() []string { return nil }
+func (*AuthMethod) compile() error      { return nil }
 
-func (m *AuthMethod) admit(s *State) error {
+func (m *AuthMethod) validate(s *State) error {
 	switch old := Get[*AuthMethod](s, m.Name, nil); {
 	case !plainName.MatchString(m.Name):
 		return fmt.Errorf("Invalid Auth Method: invalid Name %.270q: use 1 to 256 letters, digits, '-' and '_'", m.Name)
@@ -51,12 +51,12 @@ type BindingRule struct {
 }
 
 // Kind implements Row.
-func (*BindingRule) Kind() Kind        { return "binding rule" }
-func (b *BindingRule) id() string      { return b.ID }
-func (*BindingRule) aliases() []string { return nil }
-func (*BindingRule) compile() error    { return nil }
+func (*BindingRule) Kind() Kind          { return "binding rule" }
+func (b *BindingRule) id() string        { return b.ID }
+func (*BindingRule) indexKeys() []string { return nil }
+func (*BindingRule) compile() error      { return nil }
 
-func (b *BindingRule) admit(s *State) error {
+func (b *BindingRule) validate(s *State) error {
 	switch old := Get[*BindingRule](s, b.ID, nil); {
 	case Get[*AuthMethod](s, b.AuthMethod, nil) == nil:
 		return fmt.Errorf("Invalid Binding Rule: cannot find auth method with name %.270q", b.AuthMethod)
@@ -71,7 +71,7 @@ var bindVariable = regexp.MustCompile(`\$\{[^}]*\}`)
 // Bind adds what the rule grants to a new token. values has the variables. A
 // role or policy that does not exist adds nothing.
 func (b *BindingRule) Bind(t *Token, s *State, datacenter string, values map[string]string) (err error) {
-	fill := func(text string) string {
+	expand := func(text string) string {
 		return bindVariable.ReplaceAllStringFunc(text, func(v string) string {
 			value := values[strings.TrimSpace(v[2:len(v)-1])]
 			if value == "" { // "admin${value.team}" must not become "admin"
@@ -80,7 +80,7 @@ func (b *BindingRule) Bind(t *Token, s *State, datacenter string, values map[str
 			return strings.ToLower(value)
 		})
 	}
-	name, vars := fill(b.BindName), Variables{fill(b.BindVars.Name)}
+	name, vars := expand(b.BindName), Variables{expand(b.BindVars.Name)}
 	if err != nil {
 		return err
 	}

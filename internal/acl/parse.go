@@ -30,22 +30,22 @@ func Parse(from, text string) (*Ruleset, error) {
 		err = eachMember(v, s.parseRules)
 	}
 	if e := (*hcl.Error)(nil); errors.As(err, &e) {
-		before := text[:min(e.At, len(text))]
+		before := text[:min(e.Offset, len(text))]
 		column := utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:]) + 1
 		return nil, fmt.Errorf("Failed to parse ACL rules: line %d, column %d: %w", strings.Count(before, "\n")+1, column, err)
 	}
 	return s, err
 }
 
-func problem(at int, format string, args ...any) error {
-	return &hcl.Error{At: at, Problem: fmt.Sprintf(format, args...)}
+func parseError(offset int, format string, args ...any) error {
+	return &hcl.Error{Offset: offset, Problem: fmt.Sprintf(format, args...)}
 }
 
 // eachMember calls f for the members of an object, or of a list of objects:
 // repeated blocks are such a list.
 func eachMember(v *hcl.Value, f func(hcl.Member) error) error {
 	if v.Kind != hcl.Object && v.Kind != hcl.List {
-		return problem(v.At, `expected a rule such as key "name" { policy = "read" }, found %v`, v)
+		return parseError(v.Offset, `expected a rule such as key "name" { policy = "read" }, found %v`, v)
 	}
 	for _, item := range v.Items {
 		if err := eachMember(item, f); err != nil {
@@ -72,7 +72,7 @@ func (s *Ruleset) parseRules(m hcl.Member) error {
 		s.Ignored = append(s.Ignored, fmt.Sprintf("the empty rule for %s has no effect", r))
 		return nil
 	case !slices.Contains(resources, r) || prefix && !r.named():
-		return problem(m.At, "unknown resource %.40q%s", m.Key, suggest(m.Key))
+		return parseError(m.Offset, "unknown resource %.40q%s", m.Key, suggest(m.Key))
 	case !r.named():
 		return s.parseLevel(Label{Resource: r}, m.Value)
 	}
@@ -90,10 +90,10 @@ func (s *Ruleset) parseBlock(l Label, block hcl.Member) error {
 		case "intentions": // of the service mesh
 			return nil
 		}
-		return problem(m.At, "unknown key %.40q: expected policy", m.Key)
+		return parseError(m.Offset, "unknown key %.40q: expected policy", m.Key)
 	})
 	if err == nil && !found {
-		return problem(block.At, `the rule for %s %.100q has no policy: add policy = "read"`, l.Resource, l.Name)
+		return parseError(block.Offset, `the rule for %s %.100q has no policy: add policy = "read"`, l.Resource, l.Name)
 	}
 	return err
 }
@@ -101,7 +101,7 @@ func (s *Ruleset) parseBlock(l Label, block hcl.Member) error {
 func (s *Ruleset) parseLevel(l Label, v *hcl.Value) error {
 	level := slices.Index(accessNames, strings.ToLower(v.Text))
 	if level < 0 || Access(level) == List && l.Resource != Key {
-		return problem(v.At, `invalid %s policy: expected "read", "write", "deny" or, for keys, "list"; found %v`, l.Resource, v)
+		return parseError(v.Offset, `invalid %s policy: expected "read", "write", "deny" or, for keys, "list"; found %v`, l.Resource, v)
 	}
 	s.add(l, Access(level))
 	return nil
@@ -121,16 +121,16 @@ func suggest(word string) string {
 	return ": expected acl, agent, event, key, keyring, node, operator, query, service or session"
 }
 
-// ParseQuestion reads a question that a person asks, such as "key", "write", "app/x".
-func ParseQuestion(resource, access, name string) (Question, error) {
+// ParseRequest reads a question that a person asks, such as "key", "write", "app/x".
+func ParseRequest(resource, access, name string) (Request, error) {
 	r, level := Resource(strings.ToLower(resource)), slices.Index(accessNames, strings.ToLower(access))
 	switch {
 	case !slices.Contains(resources, r):
-		return Question{}, fmt.Errorf("unknown resource %.40q%s", resource, suggest(resource))
+		return Request{}, fmt.Errorf("unknown resource %.40q%s", resource, suggest(resource))
 	case level < int(Read) || Access(level) == List && r != Key:
-		return Question{}, fmt.Errorf("unknown access %.40q: expected read, write or, for keys, list", access)
+		return Request{}, fmt.Errorf("unknown access %.40q: expected read, write or, for keys, list", access)
 	case !r.named():
 		name = ""
 	}
-	return Question{Resource: r, Access: Access(level), Name: name}, nil
+	return Request{Resource: r, Access: Access(level), Name: name}, nil
 }

@@ -11,8 +11,8 @@ import (
 
 // The IDs of the built-in policies.
 const (
-	ManagementID = reserved + "01"
-	ReadOnlyID   = reserved + "02"
+	ManagementID = reservedPrefix + "01"
+	ReadOnlyID   = reservedPrefix + "02"
 )
 
 // A Policy is rules with a name.
@@ -33,21 +33,21 @@ var (
 )
 
 // Kind implements Row.
-func (*Policy) Kind() Kind          { return "policy" }
-func (p *Policy) id() string        { return p.ID }
-func (p *Policy) aliases() []string { return []string{nameKey(p.Kind(), p.Name)} }
+func (*Policy) Kind() Kind            { return "policy" }
+func (p *Policy) id() string          { return p.ID }
+func (p *Policy) indexKeys() []string { return []string{nameKey(p.Kind(), p.Name)} }
 
 func (p *Policy) compile() (err error) {
 	p.parsed, err = Parse(fmt.Sprintf("policy %q", p.Name), p.Rules)
 	return err
 }
 
-func (p *Policy) admit(s *State) error {
+func (p *Policy) validate(s *State) error {
 	old := Get[*Policy](s, p.ID, nil)
 	switch renamed := old == nil || old.Name != p.Name; {
 	case renamed && (len(p.Name) > 128 || !policyName.MatchString(p.Name) || strings.HasPrefix(p.Name, "builtin/")):
 		return fmt.Errorf("Invalid Policy: invalid Name %.140q: use 1 to 128 letters, digits, '-', '_' and one '/', and do not begin with '/' or 'builtin/'", p.Name)
-	case old != nil && builtIn(p.ID) && (p.Rules != old.Rules || len(p.Datacenters) > 0):
+	case old != nil && isBuiltIn(p.ID) && (p.Rules != old.Rules || len(p.Datacenters) > 0):
 		return fmt.Errorf("Changing the Rules or Datacenters of the builtin %s policy is not permitted", old.Name)
 	}
 	if other := Named[*Policy](s, p.Name, nil); other != nil && other != old {
@@ -66,11 +66,11 @@ type Role struct {
 }
 
 // Kind implements Row.
-func (*Role) Kind() Kind          { return "role" }
-func (r *Role) id() string        { return r.ID }
-func (r *Role) aliases() []string { return []string{nameKey(r.Kind(), r.Name)} }
+func (*Role) Kind() Kind            { return "role" }
+func (r *Role) id() string          { return r.ID }
+func (r *Role) indexKeys() []string { return []string{nameKey(r.Kind(), r.Name)} }
 
-func (r *Role) admit(s *State) (err error) {
+func (r *Role) validate(s *State) (err error) {
 	if !plainName.MatchString(r.Name) {
 		return fmt.Errorf("Invalid Role: invalid Name %.270q: use 1 to 256 letters, digits, '-' and '_'", r.Name)
 	}
@@ -88,11 +88,11 @@ type Grants struct {
 	NodeIdentities    []NodeIdentity    `json:",omitempty"`
 	TemplatedPolicies []TemplatedPolicy `json:",omitempty"`
 
-	generated []scoped // from all but the policies
+	generated []scopedRules // from all but the policies
 }
 
-// scoped are rules that count in some datacenters, or in all if it names none.
-type scoped struct {
+// scopedRules are rules that count in some datacenters, or in all if it names none.
+type scopedRules struct {
 	rules       *Ruleset
 	datacenters []string
 }
@@ -153,7 +153,7 @@ func (g *Grants) compile() error {
 		if err != nil {
 			return err
 		}
-		g.generated = append(g.generated, scoped{rules, p.Datacenters})
+		g.generated = append(g.generated, scopedRules{rules, p.Datacenters})
 	}
 	return nil
 }
@@ -162,8 +162,8 @@ func (g *Grants) compile() error {
 // stored, only the ID counts.
 type Link struct{ ID, Name string }
 
-// linked is a row that a Link can point to.
-type linked interface {
+// linkTarget is a row that a Link can point to.
+type linkTarget interface {
 	*Policy | *Role
 	Row
 	link() Link
@@ -173,7 +173,7 @@ func (p *Policy) link() Link { return Link{p.ID, p.Name} }
 func (r *Role) link() Link   { return Link{r.ID, r.Name} }
 
 // completeLinks returns the links with both fields, each once.
-func completeLinks[R linked](s *State, links []Link) (complete []Link, _ error) {
+func completeLinks[R linkTarget](s *State, links []Link) (complete []Link, _ error) {
 	for _, l := range links {
 		row := Get[R](s, l.ID, nil)
 		if l.ID == "" {
@@ -191,7 +191,7 @@ func completeLinks[R linked](s *State, links []Link) (complete []Link, _ error) 
 
 // CurrentLinks returns stored links with today's names, and without those to
 // what was deleted.
-func CurrentLinks[R linked](s *State, links []Link) (current []Link) {
+func CurrentLinks[R linkTarget](s *State, links []Link) (current []Link) {
 	for _, l := range links {
 		if row := Get[R](s, l.ID, nil); row != nil {
 			current = append(current, row.link())

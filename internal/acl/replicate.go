@@ -44,19 +44,19 @@ func (s *State) Export(tokens bool, w *radix.Waiter) Export {
 // all commands but the last mark the copy as not complete.
 func (s *State) NextCopy(e Export) (c Command, last bool) {
 	c = Command{Op: OpCopy, After: s.Copied}
-	size, stays := 0, map[string]bool{} // by key: an update may spell the ID in another case
+	size, exported := 0, map[string]bool{} // by key: an update may spell the ID in another case
 	for _, o := range e.Rows {
-		stays[RefOf(o.Row).key()] = true
+		exported[RefOf(o.Row).key()] = true
 		if old := find[Row](s, RefOf(o.Row).key(), nil); old != nil && bytes.Equal(old.stamp().Hash, o.Row.stamp().Hash) {
 			continue
 		}
-		text, _ := json.Marshal(o) // it came as JSON
-		if c.Put, size = append(c.Put, o), size+len(text); size > MaxRow {
+		data, _ := json.Marshal(o) // it came as JSON
+		if c.Put, size = append(c.Put, o), size+len(data); size > MaxRow {
 			return c, false
 		}
 	}
 	for _, o := range s.Export(true, nil).Rows {
-		if ref := RefOf(o.Row); !stays[ref.key()] && !builtIn(ref.ID) {
+		if ref := RefOf(o.Row); !exported[ref.key()] && !isBuiltIn(ref.ID) {
 			if c.Delete, size = append(c.Delete, ref), size+len(ref.ID)+32; size > MaxRow {
 				return c, false
 			}
@@ -83,7 +83,7 @@ func (s *State) LossBy(e Export) (l Loss) {
 	}
 	for _, o := range s.Export(e.Tokens, nil).Rows {
 		switch ref := RefOf(o.Row); {
-		case builtIn(ref.ID):
+		case isBuiltIn(ref.ID):
 		case exported[ref.key()]:
 			l.Remaining++
 		default:
@@ -102,12 +102,12 @@ func (t *txn) copy(c Command) error {
 		return errors.New("tokens or policies have changed while they were compared")
 	}
 	for _, o := range c.Put {
-		theirs := o.Row.stamp().Hash
+		primaryHash := o.Row.stamp().Hash
 		if err := t.store(o.Row); err != nil {
 			return err
 		}
-		if theirs != nil { // a newer primary may hash more fields
-			o.Row.stamp().Hash = theirs
+		if primaryHash != nil { // a newer primary may hash more fields
+			o.Row.stamp().Hash = primaryHash
 		}
 	}
 	for _, ref := range c.Delete {

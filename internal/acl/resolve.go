@@ -30,20 +30,20 @@ func (s *State) Resolve(secret, datacenter string, now time.Time, w *radix.Waite
 
 // RulesOf returns the rules that a token has in a datacenter.
 func (s *State) RulesOf(t *Token, datacenter string, w *radix.Waiter) (sets []*Ruleset) {
-	add := func(x scoped) {
-		here := func(dc string) bool { return strings.EqualFold(dc, datacenter) }
-		if (len(x.datacenters) == 0 || slices.ContainsFunc(x.datacenters, here)) && !slices.Contains(sets, x.rules) {
-			sets = append(sets, x.rules)
+	add := func(scoped scopedRules) {
+		isTarget := func(dc string) bool { return strings.EqualFold(dc, datacenter) }
+		if (len(scoped.datacenters) == 0 || slices.ContainsFunc(scoped.datacenters, isTarget)) && !slices.Contains(sets, scoped.rules) {
+			sets = append(sets, scoped.rules)
 		}
 	}
 	grant := func(g *Grants) {
 		for _, l := range g.Policies {
 			if p := Get[*Policy](s, l.ID, w); p != nil {
-				add(scoped{p.parsed, p.Datacenters})
+				add(scopedRules{p.parsed, p.Datacenters})
 			}
 		}
-		for _, x := range g.generated {
-			add(x)
+		for _, scoped := range g.generated {
+			add(scoped)
 		}
 	}
 	grant(&t.Grants)
@@ -55,29 +55,29 @@ func (s *State) RulesOf(t *Token, datacenter string, w *radix.Waiter) (sets []*R
 	return sets
 }
 
-// maxExamined is how many tokens SurprisesOf examines.
+// maxExamined is how many tokens ShadowWarningsFor examines.
 const maxExamined = 256
 
-// SurprisesOf returns the [Surprises] of a row that was written: of a token, of
+// ShadowWarningsFor returns the [Surprises] of a row that was written: of a token, of
 // a role, and of the tokens that have a role or a policy.
-func (s *State) SurprisesOf(ref Ref, datacenter string) (sentences []string) {
+func (s *State) ShadowWarningsFor(ref Ref, datacenter string) (warnings []string) {
 	var tokens []*Token
 	switch r := find[Row](s, ref.key(), nil).(type) {
 	case *Token:
 		tokens = append(tokens, r)
 	case *Role:
-		tokens = append([]*Token{{Grants: r.Grants}}, slices.DeleteFunc(All[*Token](s, nil), func(t *Token) bool { return !Links(t.Roles, r.ID) })...)
+		tokens = append([]*Token{{Grants: r.Grants}}, slices.DeleteFunc(All[*Token](s, nil), func(t *Token) bool { return !HasLink(t.Roles, r.ID) })...)
 	case *Policy:
 		tokens = slices.DeleteFunc(All[*Token](s, nil), func(t *Token) bool { return !slices.Contains(s.RulesOf(t, datacenter, nil), r.parsed) })
 	}
 	for _, t := range tokens[:min(len(tokens), maxExamined)] {
-		sentences = append(sentences, Surprises(s.RulesOf(t, datacenter, nil))...)
+		warnings = append(warnings, ShadowWarnings(s.RulesOf(t, datacenter, nil))...)
 	}
-	slices.Sort(sentences)
-	return slices.Compact(sentences)
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
 }
 
-// Links reports whether one of the links has that ID.
-func Links(links []Link, id string) bool {
+// HasLink reports whether one of the links has that ID.
+func HasLink(links []Link, id string) bool {
 	return slices.ContainsFunc(links, func(l Link) bool { return strings.EqualFold(l.ID, id) })
 }

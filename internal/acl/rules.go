@@ -45,11 +45,11 @@ func (r Resource) fold(name string) string {
 }
 
 // Read returns the question whether the thing with this name may be read.
-func (r Resource) Read(name string) Question { return Question{Resource: r, Access: Read, Name: name} }
+func (r Resource) Read(name string) Request { return Request{Resource: r, Access: Read, Name: name} }
 
 // Write returns the question whether the thing with this name may be changed.
-func (r Resource) Write(name string) Question {
-	return Question{Resource: r, Access: Write, Name: name}
+func (r Resource) Write(name string) Request {
+	return Request{Resource: r, Access: Write, Name: name}
 }
 
 // Access is what a rule grants. Each level includes those before it.
@@ -67,8 +67,8 @@ var accessNames = []string{"deny", "read", "list", "write"}
 
 func (a Access) String() string { return accessNames[a] }
 
-// beats reports whether a wins over b when both are given for the same label.
-func (a Access) beats(b Access) bool { return b != Deny && (a == Deny || a > b) }
+// overrides reports whether a wins over b when both are given for the same label.
+func (a Access) overrides(b Access) bool { return b != Deny && (a == Deny || a > b) }
 
 // A Label says what a rule is about.
 type Label struct {
@@ -102,33 +102,33 @@ type Ruleset struct {
 	// below level 4 cannot parse them.
 	Ignored []string `json:"-"`
 
-	rules   []*Rule // in the order of the text
-	byLabel map[Label]*Rule
-	lengths []int // of the prefixes, sorted, each once
+	rules         []*Rule // in the order of the text
+	byLabel       map[Label]*Rule
+	prefixLengths []int // of the prefixes, sorted, each once
 }
 
 // add adds a rule while the text is parsed.
 func (s *Ruleset) add(l Label, a Access) {
 	l.Name = l.Resource.fold(l.Name)
 	if old := s.byLabel[l]; old != nil {
-		if a.beats(old.Access) {
+		if a.overrides(old.Access) {
 			old.Access = a
 		}
 		return
 	}
 	r := &Rule{l, a, s.From}
 	s.rules, s.byLabel[l] = append(s.rules, r), r
-	if at, found := slices.BinarySearch(s.lengths, len(l.Name)); l.Prefix && !found {
-		s.lengths = slices.Insert(s.lengths, at, len(l.Name))
+	if i, found := slices.BinarySearch(s.prefixLengths, len(l.Name)); l.Prefix && !found {
+		s.prefixLengths = slices.Insert(s.prefixLengths, i, len(l.Name))
 	}
 }
 
-// nearest returns the most specific rule that covers all of l, or nil.
-func (s *Ruleset) nearest(l Label) *Rule {
+// bestMatch returns the most specific rule that covers all of l, or nil.
+func (s *Ruleset) bestMatch(l Label) *Rule {
 	if r := s.byLabel[l]; r != nil {
 		return r
 	}
-	for _, n := range slices.Backward(s.lengths) {
+	for _, n := range slices.Backward(s.prefixLengths) {
 		if n > len(l.Name) {
 			continue
 		}

@@ -12,37 +12,37 @@ import (
 //
 //	| Header | Object | Object | ... | null |
 func (s *State) Save(w io.Writer) (err error) {
-	frame := func(v any) {
-		var text []byte
+	writeFrame := func(v any) {
+		var data []byte
 		if err == nil {
-			text, err = json.Marshal(v)
+			data, err = json.Marshal(v)
 		}
 		if err == nil {
-			_, err = w.Write(wire.AppendFrame(nil, text))
+			_, err = w.Write(wire.AppendFrame(nil, data))
 		}
 	}
-	frame(s.Header)
+	writeFrame(s.Header)
 	for _, r := range s.rows.All(rowPrefix, nil) {
-		frame(Object{r})
+		writeFrame(Object{r})
 	}
-	frame(nil)
+	writeFrame(nil)
 	return err
 }
 
 // Load reads what Save wrote.
 func Load(src io.Reader) (*State, error) {
-	frame := func(v any) error {
-		text, err := wire.ReadFrame(src, nil, 2*MaxRow)
+	readFrame := func(v any) error {
+		data, err := wire.ReadFrame(src, nil, 2*MaxRow)
 		if err != nil {
 			return err
 		}
-		return json.Unmarshal(text, v)
+		return json.Unmarshal(data, v)
 	}
 	t := New().begin()
-	err := frame(&t.Header)
+	err := readFrame(&t.Header)
 	for err == nil {
 		var o *Object
-		if err = frame(&o); err != nil {
+		if err = readFrame(&o); err != nil {
 			break
 		}
 		if o == nil {
@@ -58,14 +58,14 @@ func Load(src io.Reader) (*State, error) {
 // releases. It ignores a backup without a bootstrap, even one of a secondary datacenter.
 func (s *State) Restore(index uint64, saved *State) (*State, Notifier) {
 	if !saved.Used() || s.Used() && s.Bootstrap > 0 && saved.Bootstrap == 0 {
-		return s, abandoned{}
+		return s, replacedState{}
 	}
 	next := *saved
 	next.Index = index
-	return &next, abandoned{s}
+	return &next, replacedState{s}
 }
 
-// abandoned wakes all who wait on a state.
-type abandoned struct{ *State }
+// replacedState wakes all who wait on a state.
+type replacedState struct{ *State }
 
-func (a abandoned) Notify() { a.Abandon() }
+func (a replacedState) Notify() { a.WakeAll() }

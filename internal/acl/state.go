@@ -12,9 +12,9 @@ type Row interface {
 	Kind() Kind // works on a nil pointer too
 	id() string
 	stamp() *Stamp
-	aliases() []string  // the other keys under which it is found
-	admit(*State) error // checks a row that a user writes, and completes it
-	compile() error     // parses its rules
+	indexKeys() []string   // the other keys under which it is found
+	validate(*State) error // checks a row that a user writes, and completes it
+	compile() error        // parses its rules
 }
 
 // Kind names the type of a Row.
@@ -90,10 +90,10 @@ func New() *State {
 // Used reports whether the state was ever changed. s may be nil.
 func (s *State) Used() bool { return s != nil && s.Index > 0 }
 
-// Abandon wakes all who wait for a change of s, when another state has replaced it.
-func (s *State) Abandon() {
+// WakeAll wakes all who wait for a change of s, when another state has replaced it.
+func (s *State) WakeAll() {
 	if s != nil {
-		s.rows.Abandon()
+		s.rows.WakeAll()
 	}
 }
 
@@ -116,8 +116,8 @@ func Named[R Row](s *State, name string, w *radix.Waiter) (r R) {
 
 // All returns the rows of one kind, sorted by ID.
 func All[R Row](s *State, w *radix.Waiter) (all []R) {
-	var none R
-	for _, r := range s.rows.All(Ref{Kind: none.Kind()}.key(), w) {
+	var zero R
+	for _, r := range s.rows.All(Ref{Kind: zero.Kind()}.key(), w) {
 		all = append(all, r.(R))
 	}
 	return all
@@ -133,7 +133,7 @@ const maxExpired = 1024
 
 // Expired returns some of the tokens whose time is over.
 func (s *State) Expired(now time.Time) (refs []Ref) {
-	for _, r := range s.rows.All(expiring, nil) {
+	for _, r := range s.rows.All(expiryPrefix, nil) {
 		if !r.(*Token).Expired(now) || len(refs) == maxExpired {
 			break
 		}
@@ -154,7 +154,7 @@ func (t *txn) commit() *State { return &State{t.Header, t.rows.Commit()} }
 
 func (t *txn) put(r Row) {
 	t.remove(RefOf(r))
-	for _, key := range append(r.aliases(), RefOf(r).key()) {
+	for _, key := range append(r.indexKeys(), RefOf(r).key()) {
 		t.rows.Insert(key, r)
 	}
 }
@@ -164,7 +164,7 @@ func (t *txn) remove(ref Ref) {
 	if !existed {
 		return
 	}
-	for _, key := range old.aliases() {
+	for _, key := range old.indexKeys() {
 		if holder, _ := t.rows.Get(key); holder == old { // in a copy, another row may have taken the name first
 			t.rows.Delete(key)
 		}

@@ -16,34 +16,34 @@ type Template struct {
 }
 
 const (
-	variable   = "{{.Name}}"
-	nameSchema = `{"type": "object", "properties": {"name": {"type": "string", "minLength": 1}}, "required": ["name"]}`
+	nameVariable = "{{.Name}}"
+	nameSchema   = `{"type": "object", "properties": {"name": {"type": "string", "minLength": 1}}, "required": ["name"]}`
 
 	serviceTemplate = "builtin/service"
 	nodeTemplate    = "builtin/node"
 )
 
-func rule(word, name string, a Access) string {
-	return fmt.Sprintf("%s %q {\n\tpolicy = %q\n}\n", word, name, a)
+func formatRule(keyword, name string, a Access) string {
+	return fmt.Sprintf("%s %q {\n\tpolicy = %q\n}\n", keyword, name, a)
 }
 
-func every(r Resource, a Access) string { return rule(string(r)+"_prefix", "", a) }
+func ruleForAll(r Resource, a Access) string { return formatRule(string(r)+"_prefix", "", a) }
 
 // Templates are all templates, sorted by name.
 var Templates = []Template{
-	{"builtin/api-gateway", nameSchema, "mesh = \"read\"\n" + every(Node, Read) + every(Service, Read) + rule("service", variable, Write),
+	{"builtin/api-gateway", nameSchema, "mesh = \"read\"\n" + ruleForAll(Node, Read) + ruleForAll(Service, Read) + formatRule("service", nameVariable, Write),
 		"Registers a gateway and finds all services."},
-	{"builtin/dns", "", every(Node, Read) + every(Service, Read) + every(Query, Read),
+	{"builtin/dns", "", ruleForAll(Node, Read) + ruleForAll(Service, Read) + ruleForAll(Query, Read),
 		"Answers DNS questions about all nodes, services and prepared queries."},
-	{nodeTemplate, nameSchema, rule("node", variable, Write) + every(Service, Read),
+	{nodeTemplate, nameSchema, formatRule("node", nameVariable, Write) + ruleForAll(Service, Read),
 		"Keeps the node of an agent in the catalog."},
-	{"builtin/nomad-client", "", every(Agent, Read) + every(Node, Read) + every(Service, Write) + every(Key, Read),
+	{"builtin/nomad-client", "", ruleForAll(Agent, Read) + ruleForAll(Node, Read) + ruleForAll(Service, Write) + ruleForAll(Key, Read),
 		"Serves a client of Nomad."},
-	{"builtin/nomad-server", "", "acl = \"write\"\n" + every(Agent, Read) + every(Node, Read) + every(Service, Write),
+	{"builtin/nomad-server", "", "acl = \"write\"\n" + ruleForAll(Agent, Read) + ruleForAll(Node, Read) + ruleForAll(Service, Write),
 		"Serves a server of Nomad."},
-	{serviceTemplate, nameSchema, rule("service", variable, Write) + rule("service", variable+"-sidecar-proxy", Write) + every(Service, Read) + every(Node, Read),
+	{serviceTemplate, nameSchema, formatRule("service", nameVariable, Write) + formatRule("service", nameVariable+"-sidecar-proxy", Write) + ruleForAll(Service, Read) + ruleForAll(Node, Read),
 		"Registers one service and finds all others."},
-	{"builtin/workload-identity", nameSchema, rule("identity", variable, Write),
+	{"builtin/workload-identity", nameSchema, formatRule("identity", nameVariable, Write),
 		"Belongs to Consul's service mesh, and grants nothing here."},
 }
 
@@ -65,7 +65,7 @@ func (t Template) Render(name string) (string, error) {
 	if t.Schema != "" && !identityName.MatchString(name) {
 		return "", fmt.Errorf("%s has an invalid name %.100q: use letters and digits, with '-', '_' and '.' between them", t.TemplateName, name)
 	}
-	return strings.ReplaceAll(t.Template, variable, name), nil
+	return strings.ReplaceAll(t.Template, nameVariable, name), nil
 }
 
 // Everything returns rules that grant one level on all resources.
@@ -73,7 +73,7 @@ func Everything(a Access) string {
 	var b strings.Builder
 	for _, r := range resources {
 		if r.named() {
-			b.WriteString(every(r, a))
+			b.WriteString(ruleForAll(r, a))
 		} else {
 			fmt.Fprintf(&b, "%s = %q\n", r, a)
 		}

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// reserved is how the IDs of built-in things begin.
-const reserved = "00000000-0000-0000-0000-0000000000"
+// reservedPrefix is how the IDs of built-in things begin.
+const reservedPrefix = "00000000-0000-0000-0000-0000000000"
 
-func builtIn(id string) bool { return strings.HasPrefix(id, reserved) }
+func isBuiltIn(id string) bool { return strings.HasPrefix(id, reservedPrefix) }
 
 // The anonymous token is that of requests without a token.
 const (
-	AnonymousID     = reserved + "02"
+	AnonymousID     = reservedPrefix + "02"
 	anonymousSecret = "anonymous"
 )
 
@@ -50,16 +50,16 @@ func (t *Token) Expired(now time.Time) bool {
 func (*Token) Kind() Kind   { return "token" }
 func (t *Token) id() string { return t.AccessorID }
 
-func (t *Token) aliases() []string {
+func (t *Token) indexKeys() []string {
 	keys := []string{secretKey(t.SecretID)}
 	if !t.ExpirationTime.IsZero() {
-		keys = append(keys, fmt.Sprintf("%s%012d/%s", expiring, t.ExpirationTime.Unix(), t.AccessorID))
+		keys = append(keys, fmt.Sprintf("%s%012d/%s", expiryPrefix, t.ExpirationTime.Unix(), t.AccessorID))
 	}
 	return keys
 }
 
-// expiring is the prefix under which tokens are sorted by their end.
-const expiring = "expires/"
+// expiryPrefix is the prefix under which tokens are sorted by their end.
+const expiryPrefix = "expires/"
 
 // A Digest stands for a secret in tables.
 type Digest [sha256.Size]byte
@@ -72,11 +72,11 @@ func secretKey(secret string) string {
 	return "secret/" + string(d[:])
 }
 
-func (t *Token) admit(s *State) (err error) {
+func (t *Token) validate(s *State) (err error) {
 	if old := Get[*Token](s, t.AccessorID, nil); old != nil {
 		err = t.inherit(old)
 	} else {
-		err = t.admitNew(s)
+		err = t.validateNew(s)
 	}
 	if err != nil {
 		return err
@@ -91,10 +91,10 @@ func (t *Token) admit(s *State) (err error) {
 	return err
 }
 
-func (t *Token) admitNew(s *State) error {
+func (t *Token) validateNew(s *State) error {
 	switch {
-	case builtIn(t.AccessorID) || builtIn(t.SecretID):
-		return fmt.Errorf("Invalid Token: UUIDs with the prefix %q are reserved", reserved)
+	case isBuiltIn(t.AccessorID) || isBuiltIn(t.SecretID):
+		return fmt.Errorf("Invalid Token: UUIDs with the prefix %q are reserved", reservedPrefix)
 	case s.BySecret(t.SecretID, nil) != nil || Get[*Token](s, t.SecretID, nil) != nil || strings.EqualFold(t.SecretID, t.AccessorID):
 		return errors.New("Invalid Token: SecretID is already in use")
 	case s.BySecret(t.AccessorID, nil) != nil:

@@ -50,10 +50,10 @@ type Cache struct {
 	order   list.List // of *cached, the most recently used first
 }
 
-type cached struct {
-	secret Digest
-	id     Identity
-	at     time.Duration
+type cacheEntry struct {
+	secret  Digest
+	id      Identity
+	validAt time.Duration
 }
 
 // Put keeps an answer. at is when it was certainly true: when the question was
@@ -63,8 +63,8 @@ type cached struct {
 // place of a token that was known, so that guessing pushes nothing out.
 func (c *Cache) Put(secret Digest, id Identity, at time.Duration) {
 	if e := c.entries[secret]; e != nil {
-		if old := e.Value.(*cached); at >= old.at || id.Token == nil {
-			old.id, old.at = id, max(at, old.at)
+		if old := e.Value.(*cacheEntry); at >= old.validAt || id.Token == nil {
+			old.id, old.validAt = id, max(at, old.validAt)
 		}
 		return
 	}
@@ -75,9 +75,9 @@ func (c *Cache) Put(secret Digest, id Identity, at time.Duration) {
 		c.entries = map[Digest]*list.Element{}
 	}
 	if len(c.entries) == MaxCached {
-		delete(c.entries, c.order.Remove(c.order.Back()).(*cached).secret)
+		delete(c.entries, c.order.Remove(c.order.Back()).(*cacheEntry).secret)
 	}
-	c.entries[secret] = c.order.PushFront(&cached{secret, id, at})
+	c.entries[secret] = c.order.PushFront(&cacheEntry{secret, id, at})
 }
 
 // Get returns the last answer about a secret and its age. Without one, the age
@@ -88,6 +88,6 @@ func (c *Cache) Get(secret Digest, now time.Duration) (Identity, time.Duration) 
 		return Identity{}, UnknownAge
 	}
 	c.order.MoveToFront(e)
-	x := e.Value.(*cached)
-	return x.id, now - x.at
+	entry := e.Value.(*cacheEntry)
+	return entry.id, now - entry.validAt
 }

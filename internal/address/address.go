@@ -80,9 +80,9 @@ func choose(registered catalog.ServiceAddress, wan bool, tagged func(string) cat
 		base = catalog.ServiceAddress{Address: cmp.Or(a.Address, base.Address), Port: cmp.Or(a.Port, base.Port)}
 	}
 	s := Set{Main: base}
-	ip, main := parse(base.Address)
+	ip, mainFamily := parseIP(base.Address)
 	if ip.IsValid() {
-		s.IPs[main] = netip.AddrPortFrom(ip, uint16(base.Port))
+		s.IPs[mainFamily] = netip.AddrPortFrom(ip, uint16(base.Port))
 	}
 	for family := range s.IPs {
 		var a catalog.ServiceAddress
@@ -93,21 +93,21 @@ func choose(registered catalog.ServiceAddress, wan bool, tagged func(string) cat
 		if a.Address == "" && base.Address == registered.Address {
 			a = tagged(lanTags[family])
 		}
-		ip, is := parse(a.Address)
-		if is != family {
+		ip, tagFamily := parseIP(a.Address)
+		if tagFamily != family {
 			continue
 		}
 		a.Port = cmp.Or(a.Port, base.Port)
 		s.IPs[family] = netip.AddrPortFrom(ip, uint16(a.Port))
-		if family == main || wan && s.Main.Address == "" && tagged(wanTags[family]).Address != "" {
+		if family == mainFamily || wan && s.Main.Address == "" && tagged(wanTags[family]).Address != "" {
 			s.Main = a
 		}
 	}
 	return s
 }
 
-// parse returns an IP address and its index in Set.IPs, or -1 for other text.
-func parse(text string) (ip netip.Addr, family int) {
+// parseIP returns an IP address and its index in Set.IPs, or -1 for other text.
+func parseIP(text string) (ip netip.Addr, family int) {
 	if text == "" { // the usual case; an error would allocate
 		return ip, -1
 	}

@@ -16,16 +16,16 @@ import (
 
 var _ api.DatacenterBindings = (*datacenters)(nil)
 
-// namesWait is how long the list of datacenters waits for a server that is joining.
-const namesWait = 2 * time.Second
+// namesTimeout is how long the list of datacenters waits for a server that is joining.
+const namesTimeout = 2 * time.Second
 
 // AwaitNames implements api.DatacenterBindings. It fails only if there is a sign of
 // other servers that know more: a new datacenter must work before it meets any.
 func (d *datacenters) AwaitNames(ctx context.Context) error {
-	if d.Await(ctx, namesWait, func(dir *wan.Directory) bool { return !dir.Joining }) {
+	if d.Await(ctx, namesTimeout, func(dir *wan.Directory) bool { return !dir.Joining }) {
 		return nil
 	}
-	if d.binder.behind() || d.binder.remembered && len(d.pool.Members()) == 1 {
+	if d.binder.needsFirstSync() || d.binder.hadPeers && len(d.pool.Members()) == 1 {
 		return errors.New("list the datacenters: this server has not joined the WAN pool yet; try again, or ask another server")
 	}
 	return nil
@@ -36,13 +36,13 @@ func (d *datacenters) Bindings(ctx context.Context) ([]api.DatacenterBinding, er
 	if d.binder == nil {
 		return nil, errNoWAN
 	}
-	d.binder.survey(ctx)
+	d.binder.collect(ctx)
 	all := []api.DatacenterBinding{}
 	d.View(func(dir *wan.Directory) {
 		for _, l := range dir.List() {
 			b := api.DatacenterBinding{Name: l.Name, DatacenterCluster: apiCluster(l.Identity, l.Servers), Candidates: []api.DatacenterCluster{}}
-			for _, k := range l.Candidates {
-				b.Candidates = append(b.Candidates, apiCluster(k.Identity, k.Servers))
+			for _, candidate := range l.Candidates {
+				b.Candidates = append(b.Candidates, apiCluster(candidate.Identity, candidate.Servers))
 			}
 			all = append(all, b)
 		}
@@ -53,7 +53,7 @@ func (d *datacenters) Bindings(ctx context.Context) ([]api.DatacenterBinding, er
 func apiCluster(id roster.Identity, servers []wan.Server) api.DatacenterCluster {
 	c := api.DatacenterCluster{Epoch: id.Epoch.String(), Servers: []string{}}
 	if id.Cluster != 0 {
-		c.Cluster = hex(id.Cluster)
+		c.Cluster = formatClusterID(id.Cluster)
 	}
 	for _, s := range servers {
 		c.Servers = append(c.Servers, s.Name)
@@ -62,15 +62,15 @@ func apiCluster(id roster.Identity, servers []wan.Server) api.DatacenterCluster 
 	return c
 }
 
-// survey collects the bindings and candidates of all servers. Candidates that only
+// collect collects the bindings and candidates of all servers. Candidates that only
 // other servers knew take a second round.
-func (b *binder) survey(ctx context.Context) {
+func (b *binder) collect(ctx context.Context) {
 	var before, after []wan.Peer
-	b.others.View(func(d *wan.Directory) { before = d.Peers(true) })
-	b.round(ctx, true)
-	b.others.View(func(d *wan.Directory) { after = d.Peers(true) })
+	b.datacenters.View(func(d *wan.Directory) { before = d.Peers(true) })
+	b.runRound(ctx, true)
+	b.datacenters.View(func(d *wan.Directory) { after = d.Peers(true) })
 	if slices.ContainsFunc(after, func(p wan.Peer) bool { return !slices.Contains(before, p) }) {
-		b.round(ctx, true)
+		b.runRound(ctx, true)
 	}
 }
 
@@ -82,10 +82,10 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 		return r, errNoWAN
 	case strings.EqualFold(name, b.cfg.Node.Datacenter):
 		return r, api.Invalidf("A datacenter cannot accept itself: ask a server of another datacenter than %q", name)
-	case b.federation.out.Load():
+	case b.federation.left.Load():
 		return r, api.Invalidf("This datacenter has left the WAN pool: ask a server of another one, or run 'praetor join -wan ADDRESS' first")
 	}
-	b.survey(ctx)
+	b.collect(ctx)
 	l := wan.Listing{Binding: wan.Binding{Name: name}}
 	d.View(func(dir *wan.Directory) {
 		all := dir.List()
@@ -93,18 +93,18 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 			l = all[i]
 		}
 	})
-	running := d.running(ctx, l.Binding)
+	running := d.runningServers(ctx, l.Binding)
 	chosen := wan.Candidate{Identity: l.Identity, Servers: l.Servers}
 	// An operator who repeats the command learns which servers still lack the change.
-	if repeated := l.Version > 0 && len(running) > 0 && (cluster == hex(l.Cluster) || cluster == "" && len(l.Candidates) == 0); !repeated {
-		if chosen, err = choose(l, cluster, running); err != nil {
+	if repeated := l.Version > 0 && len(running) > 0 && (cluster == formatClusterID(l.Cluster) || cluster == "" && len(l.Candidates) == 0); !repeated {
+		if chosen, err = chooseCandidate(l, cluster, running); err != nil {
 			return r, err
 		}
-		b.change(func(dir *wan.Directory) { dir.Accept(name, chosen, time.Now().UnixMilli()) })
+		b.update(func(dir *wan.Directory) { dir.Accept(name, chosen, time.Now().UnixMilli()) })
 	}
-	told := b.round(context.WithoutCancel(ctx), true)
+	round := b.runRound(context.WithoutCancel(ctx), true)
 	r = api.AcceptResult{DatacenterCluster: apiCluster(chosen.Identity, chosen.Servers), Unreached: []string{}}
-	for _, p := range append(told.silent, told.older...) {
+	for _, p := range append(round.unreachable, round.legacy...) {
 		if !strings.EqualFold(p.Datacenter, name) || p.Cluster == chosen.Cluster {
 			r.Unreached = append(r.Unreached, p.Name)
 		}
@@ -112,16 +112,16 @@ func (d *datacenters) Accept(ctx context.Context, name, cluster string) (r api.A
 	slices.Sort(r.Unreached)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.failed != nil {
-		return r, fmt.Errorf("accept datacenter %q: the change is in effect, but this server cannot store it: %w", name, b.failed)
+	if b.storeErr != nil {
+		return r, fmt.Errorf("accept datacenter %q: the change is in effect, but this server cannot store it: %w", name, b.storeErr)
 	}
 	return r, nil
 }
 
-// running returns the servers of a bound cluster that respond. Gossip cannot tell: it
+// runningServers returns the servers of a bound cluster that respond. Gossip cannot tell: it
 // takes a minute to notice a failure, and never does if a successor with the same name
 // and address acknowledges its probes.
-func (d *datacenters) running(ctx context.Context, b wan.Binding) []string {
+func (d *datacenters) runningServers(ctx context.Context, b wan.Binding) []string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), exchangeTimeout)
 	defer cancel()
 	names := make([]string, len(b.Servers))
@@ -137,21 +137,23 @@ func (d *datacenters) running(ctx context.Context, b wan.Binding) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }
 
-// choose returns the candidate to accept, or an error that says what to do first.
-func choose(l wan.Listing, cluster string, running []string) (none wan.Candidate, err error) {
-	var described []string
+// chooseCandidate returns the candidate to accept, or an error that says what to do first.
+func chooseCandidate(l wan.Listing, cluster string, running []string) (none wan.Candidate, err error) {
+	var descriptions []string
 	for _, k := range l.Candidates {
-		described = append(described, fmt.Sprintf("%s (%s)", hex(k.Cluster), strings.Join(apiCluster(k.Identity, k.Servers).Servers, ", ")))
+		descriptions = append(descriptions, fmt.Sprintf("%s (%s)", formatClusterID(k.Cluster), strings.Join(apiCluster(k.Identity, k.Servers).Servers, ", ")))
 	}
-	i := slices.IndexFunc(l.Candidates, func(k wan.Candidate) bool { return cluster == "" || strings.EqualFold(cluster, hex(k.Cluster)) })
+	i := slices.IndexFunc(l.Candidates, func(k wan.Candidate) bool {
+		return cluster == "" || strings.EqualFold(cluster, formatClusterID(k.Cluster))
+	})
 	switch {
 	case len(running) > 0:
 		return none, api.Invalidf("Datacenter %q belongs to cluster %s, which is still running: %s. To replace it, stop these servers first",
-			l.Name, hex(l.Cluster), strings.Join(running, ", "))
+			l.Name, formatClusterID(l.Cluster), strings.Join(running, ", "))
 	case len(l.Candidates) == 0:
 		return none, api.Invalidf("No cluster waits to be accepted as %q. Wait until the new one has a leader, run 'praetor join -wan ADDRESS' here with the address of one of its servers, and then repeat this command", l.Name)
 	case i < 0, cluster == "" && len(l.Candidates) > 1:
-		return none, api.Invalidf("These clusters wait to be accepted as %q: %s. Select one with -cluster (?cluster= in HTTP)", l.Name, strings.Join(described, "; "))
+		return none, api.Invalidf("These clusters wait to be accepted as %q: %s. Select one with -cluster (?cluster= in HTTP)", l.Name, strings.Join(descriptions, "; "))
 	case l.Candidates[i].Cluster == l.Cluster:
 		return none, api.Invalidf("Datacenter %q was not rebuilt: %v", l.Name, wan.ErrMissedRecovery)
 	}

@@ -16,8 +16,8 @@ import (
 
 // Files in the data directory that only the agent's user may read.
 const (
-	fileTokens     = "acl-tokens.json"  // the agent's tokens that were set over HTTP
-	fileFirstToken = "management.token" // with -secure, the secret of the first token
+	fileTokens         = "acl-tokens.json"  // the agent's tokens that were set over HTTP
+	fileBootstrapToken = "management.token" // with -secure, the secret of the first token
 )
 
 // buildAccess creates the agent's tokens and, if it may check tokens, its guard.
@@ -37,29 +37,29 @@ func (a *Agent) buildAccess() error {
 		if a.aclTag() == "deny" {
 			a.client.remote.RequireACLs()
 		}
-		g.Ask = a.client.remote.RoundTrip
+		g.Send = a.client.remote.RoundTrip
 		a.access = access.New(g)
 		return nil
 	}
-	g.Store, g.Leading = a.server.driver, func() bool { return a.server.driver.server.Status().Leading }
-	g.Ask = func(r *http.Request) (*http.Response, error) { return a.server.others.Do(c.Primary, r) }
+	g.Store, g.Leading = a.server.driver, func() bool { return a.server.driver.core.Status().Leading }
+	g.Send = func(r *http.Request) (*http.Response, error) { return a.server.datacenters.Do(c.Primary, r) }
 	if c.Secure {
-		g.KeepFirst = a.keepFirstToken
+		g.SaveFirstToken = a.saveBootstrapToken
 	}
 	a.access = access.New(g)
 	a.cluster = guardedCluster{a.cluster, a.access}
 	return nil
 }
 
-// checkPorts looks at the ports between agents. Who can speak Raft needs no token.
-func (a *Agent) checkPorts() error {
-	const open = "without a gossip key, whoever reaches the ports between agents can become a server and read all tokens: give each agent the same -encrypt=$(praetor keygen)"
+// checkGossipKey looks at the ports between agents. Who can speak Raft needs no token.
+func (a *Agent) checkGossipKey() error {
+	const problem = "without a gossip key, whoever reaches the ports between agents can become a server and read all tokens: give each agent the same -encrypt=$(praetor keygen)"
 	switch {
 	case a.guard.Encrypts() || !a.cfg.ACL.Enabled:
 	case a.cfg.ACL.Secure && !a.cfg.Addresses.Bind.IsLoopback():
-		return errors.New("-secure: " + open)
+		return errors.New("-secure: " + problem)
 	default:
-		a.log.Warn("acl: " + open)
+		a.log.Warn("acl: " + problem)
 	}
 	return nil
 }
@@ -67,33 +67,33 @@ func (a *Agent) checkPorts() error {
 func (a *Agent) loadTokens() error {
 	a.tokens = &access.Tokens{Node: a.cfg.Node.Name}
 	if path := a.data.file(fileTokens); a.cfg.ACL.KeepTokens && path != "" {
-		a.tokens.Keep = func(b []byte) error { return durable.Replace(path, b) }
-		kept, err := os.ReadFile(path)
+		a.tokens.Persist = func(b []byte) error { return durable.Replace(path, b) }
+		saved, err := os.ReadFile(path)
 		if err == nil {
-			err = a.tokens.Restore(kept)
+			err = a.tokens.Restore(saved)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("read %s: %w; remove it, and set the agent's tokens again", path, err)
 		}
 	}
 	err := a.tokens.Configure(a.cfg.ACL.Tokens)
-	for p, secret := range a.cfg.ACL.Tokens {
-		if secret != "" && a.tokens.For(p).Secret != secret {
-			a.log.Warn("acl: a token that was set over HTTP counts instead of the configured one", "token", p, "file", a.data.file(fileTokens))
+	for purpose, secret := range a.cfg.ACL.Tokens {
+		if secret != "" && a.tokens.For(purpose).Secret != secret {
+			a.log.Warn("acl: a token that was set over HTTP counts instead of the configured one", "token", purpose, "file", a.data.file(fileTokens))
 		}
 	}
 	a.tokens.Changed = func() { a.services.SyncNow() }
 	return err
 }
 
-func (a *Agent) keepFirstToken(secret string) error {
-	path := a.data.file(fileFirstToken)
+func (a *Agent) saveBootstrapToken(secret string) error {
+	path := a.data.file(fileBootstrapToken)
 	if path == "" { // -dev has no data directory
 		dir, err := os.MkdirTemp("", "praetor-")
 		if err != nil {
 			return err
 		}
-		path = filepath.Join(dir, fileFirstToken)
+		path = filepath.Join(dir, fileBootstrapToken)
 	}
 	if err := durable.Replace(path, []byte(secret+"\n")); err != nil {
 		return fmt.Errorf("keep the first token: %w", err)
@@ -106,21 +106,21 @@ func (a *Agent) keepFirstToken(secret string) error {
 // catalog. A server has the whole catalog in its hands, so it needs none.
 func (a *Agent) agentToken() access.Credential {
 	if a.server != nil && a.access != nil {
-		return access.Credential{Secret: a.access.Own}
+		return access.Credential{Secret: a.access.InternalSecret}
 	}
 	return a.tokens.For(access.Agent)
 }
 
-// OwnToken returns a secret with which this process may read the agent's metrics.
-func (a *Agent) OwnToken() string {
+// InternalToken returns a secret with which this process may read the agent's metrics.
+func (a *Agent) InternalToken() string {
 	if a.access == nil {
 		return ""
 	}
-	return a.access.Own
+	return a.access.InternalSecret
 }
 
-// forUsers is what the HTTP ports do about tokens before h.
-func (a *Agent) forUsers(h http.Handler) http.Handler {
+// withUserTokens is what the HTTP ports do about tokens before h.
+func (a *Agent) withUserTokens(h http.Handler) http.Handler {
 	return a.tokens.ForUsers(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if a.checksTokens() {
 			w.Header().Set("X-Consul-Default-Acl-Policy", a.access.DefaultPolicy())
@@ -129,14 +129,14 @@ func (a *Agent) forUsers(h http.Handler) http.Handler {
 	}))
 }
 
-// mayProfile returns an error unless a request may see the profiles of Go.
-func (a *Agent) mayProfile(r *http.Request) error {
+// authorizeProfile returns an error unless a request may see the profiles of Go.
+func (a *Agent) authorizeProfile(r *http.Request) error {
 	if !a.checksTokens() {
 		return nil
 	}
-	who, err := a.access.LocalCaller(r.Context(), access.CredentialOf(r))
+	caller, err := a.access.LocalCaller(r.Context(), access.CredentialOf(r))
 	if err != nil {
 		return err
 	}
-	return who.Require(acl.Operator.Read(""))
+	return caller.Require(acl.Operator.Read(""))
 }

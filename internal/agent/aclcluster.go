@@ -21,140 +21,140 @@ import (
 // for DNS, to the same rules as the HTTP API. The token is in the context. It
 // does not embed the open cluster, so that a new method cannot be forgotten.
 type guardedCluster struct {
-	open  transport.Cluster
+	inner transport.Cluster
 	guard *access.Guard
 }
 
-// writer returns who writes, by the newest tokens. It is nil for this server itself.
-func (g guardedCluster) writer(ctx context.Context) (*acl.Caller, error) {
-	if acl.DigestOf(access.From(ctx).Secret) == acl.DigestOf(g.guard.Own) {
+// writeCaller returns who writes, by the newest tokens. It is nil for this server itself.
+func (g guardedCluster) writeCaller(ctx context.Context) (*acl.Caller, error) {
+	if acl.DigestOf(access.FromContext(ctx).Secret) == acl.DigestOf(g.guard.InternalSecret) {
 		return nil, nil
 	}
 	if err := g.guard.Confirm(ctx); err != nil {
 		return nil, err
 	}
-	return g.reader(ctx)
+	return g.readCaller(ctx)
 }
 
-func (g guardedCluster) reader(ctx context.Context) (*acl.Caller, error) {
-	return g.guard.Caller(ctx, access.From(ctx), nil)
+func (g guardedCluster) readCaller(ctx context.Context) (*acl.Caller, error) {
+	return g.guard.Caller(ctx, access.FromContext(ctx), nil)
 }
 
-// seen returns a new list of the elements for which sees is true.
-func seen[T any](list []T, sees func(T) bool) []T {
-	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !sees(x) })
+// filterVisible returns a new list of the elements for which sees is true.
+func filterVisible[T any](list []T, visible func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !visible(x) })
 }
 
-func (g guardedCluster) Await(ctx context.Context) { g.open.Await(ctx) }
+func (g guardedCluster) Await(ctx context.Context) { g.inner.Await(ctx) }
 
 func (g guardedCluster) Datacenters(ctx context.Context) ([]string, error) {
-	return g.open.Datacenters(ctx)
+	return g.inner.Datacenters(ctx)
 }
 
 func (g guardedCluster) Write(ctx context.Context, cmd []byte) (state.Result, error) {
-	who, err := g.writer(ctx)
+	caller, err := g.writeCaller(ctx)
 	if err == nil {
-		err = requireCommand(who, g.guard.Store.View().Catalog, cmd)
+		err = authorizeCommand(caller, g.guard.Store.View().Catalog, cmd)
 	}
 	if err != nil {
 		return state.Result{}, err
 	}
-	return g.open.Write(ctx, cmd)
+	return g.inner.Write(ctx, cmd)
 }
 
-// requireCommand checks a command of an agent. Agents only register and deregister.
-func requireCommand(who *acl.Caller, cat *catalog.State, cmd []byte) error {
+// authorizeCommand checks a command of an agent. Agents only register and deregister.
+func authorizeCommand(caller *acl.Caller, cat *catalog.State, cmd []byte) error {
 	if kind, payload, err := state.SplitCommand(cmd, state.FirstLevel); err == nil && kind == state.KindCatalog {
 		switch c, err := catalog.DecodeCommand(payload); {
 		case err != nil:
 			return err
 		case c.Op == catalog.OpRegister:
-			return who.RequireRegister(cat, c.Registration)
-		case c.Op == catalog.OpDeregister && forcesOut(who, cat, c.Deregistration.Node):
+			return caller.RequireRegister(cat, c.Registration)
+		case c.Op == catalog.OpDeregister && mayForceLeave(caller, cat, c.Deregistration.Node):
 			return nil
 		case c.Op == catalog.OpDeregister:
-			return who.RequireDeregister(cat, c.Deregistration)
+			return caller.RequireDeregister(cat, c.Deregistration)
 		}
 	}
 	return fmt.Errorf("%w: agents do not send this command", acl.ErrDenied)
 }
 
-// forcesOut reports whether the node has failed and the caller may force it to leave.
-func forcesOut(who *acl.Caller, cat *catalog.State, node string) bool {
+// mayForceLeave reports whether the node has failed and the caller may force it to leave.
+func mayForceLeave(caller *acl.Caller, cat *catalog.State, node string) bool {
 	h := cat.Check(node, catalog.SerfHealth)
-	return h != nil && h.Status == catalog.Critical && who.May(acl.Operator.Write(""))
+	return h != nil && h.Status == catalog.Critical && caller.May(acl.Operator.Write(""))
 }
 
 func (g guardedCluster) Registered(ctx context.Context, node string) (local.View, error) {
-	who, err := g.writer(ctx)
+	caller, err := g.writeCaller(ctx)
 	if err != nil {
 		return local.View{}, err
 	}
-	v, err := g.open.Registered(ctx, node)
+	v, err := g.inner.Registered(ctx, node)
 	switch {
 	case err != nil:
 		return local.View{}, err
-	case who.May(acl.Node.Read(node)):
-		services := seen(v.Services, who.SeesService)
-		return local.View{Node: v.Node, Services: services, Checks: seen(v.Checks, who.SeesCheck), Partial: len(services) < len(v.Services)}, nil
-	case forcesOut(who, g.guard.Store.View().Catalog, node):
-		return local.View{Node: &catalog.Node{Node: node}, Checks: seen(v.Checks, func(k *catalog.Check) bool { return k.CheckID == catalog.SerfHealth })}, nil
+	case caller.May(acl.Node.Read(node)):
+		services := filterVisible(v.Services, caller.SeesService)
+		return local.View{Node: v.Node, Services: services, Checks: filterVisible(v.Checks, caller.SeesCheck), Partial: len(services) < len(v.Services)}, nil
+	case mayForceLeave(caller, g.guard.Store.View().Catalog, node):
+		return local.View{Node: &catalog.Node{Node: node}, Checks: filterVisible(v.Checks, func(k *catalog.Check) bool { return k.CheckID == catalog.SerfHealth })}, nil
 	}
 	return local.View{Partial: true}, nil
 }
 
-func (g guardedCluster) Locate(ctx context.Context, node string, place coordinate.Coordinate) error {
-	who, err := g.writer(ctx)
+func (g guardedCluster) Locate(ctx context.Context, node string, coord coordinate.Coordinate) error {
+	caller, err := g.writeCaller(ctx)
 	if err == nil {
-		err = who.Require(acl.Node.Write(node))
+		err = caller.Require(acl.Node.Write(node))
 	}
 	if err != nil {
 		return err
 	}
-	return g.open.Locate(ctx, node, place)
+	return g.inner.Locate(ctx, node, coord)
 }
 
 func (g guardedCluster) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
-	if who, err := g.reader(ctx); err != nil || !who.May(acl.Node.Read(name)) {
+	if caller, err := g.readCaller(ctx); err != nil || !caller.May(acl.Node.Read(name)) {
 		return nil, err
 	}
-	return g.open.Node(ctx, dc, name)
+	return g.inner.Node(ctx, dc, name)
 }
 
 func (g guardedCluster) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
-	who, err := g.reader(ctx)
+	caller, err := g.readCaller(ctx)
 	if err != nil {
 		return nil, err
 	}
-	all, err := g.open.Service(ctx, dc, name)
-	return seen(all, who.SeesInstance), err
+	all, err := g.inner.Service(ctx, dc, name)
+	return filterVisible(all, caller.SeesInstance), err
 }
 
 func (g guardedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
-	who, err := g.reader(ctx)
+	caller, err := g.readCaller(ctx)
 	if err != nil {
 		return dns.Holders{}, err
 	}
-	h, err := g.open.ByAddress(ctx, dc, ip)
-	return dns.Holders{Nodes: seen(h.Nodes, who.SeesNode), Services: seen(h.Services, func(name string) bool {
-		all, _ := g.open.Service(ctx, dc, name)
+	h, err := g.inner.ByAddress(ctx, dc, ip)
+	return dns.Holders{Nodes: filterVisible(h.Nodes, caller.SeesNode), Services: filterVisible(h.Services, func(name string) bool {
+		all, _ := g.inner.Service(ctx, dc, name)
 		return slices.ContainsFunc(all, func(i catalog.Instance) bool {
-			at, _ := netip.ParseAddr(i.Service.Address)
-			return at.Unmap() == ip.Unmap() && who.SeesInstance(i)
+			addr, _ := netip.ParseAddr(i.Service.Address)
+			return addr.Unmap() == ip.Unmap() && caller.SeesInstance(i)
 		})
 	})}, err
 }
 
-func (g guardedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, asker catalog.Asker) (*dns.QueryAnswer, error) {
+func (g guardedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
 	q, _, _ := g.guard.Store.View().Catalog.Resolve(name, nil) // its errors come again below
-	ctx = access.From(ctx).OrOf(q).In(ctx)
-	who, err := g.reader(ctx)
+	ctx = access.FromContext(ctx).ForQuery(q).NewContext(ctx)
+	caller, err := g.readCaller(ctx)
 	if err != nil {
 		return nil, err
 	}
-	a, err := g.open.Query(ctx, rng, dc, name, asker)
+	a, err := g.inner.Query(ctx, rng, dc, name, source)
 	if a != nil && a.Execution.Datacenter == "" { // another datacenter has applied its own rules
-		a.Execution.Instances = seen(a.Execution.Instances, who.SeesInstance)
+		a.Execution.Instances = filterVisible(a.Execution.Instances, caller.SeesInstance)
 	}
 	return a, err
 }
@@ -165,22 +165,22 @@ type dnsWithToken struct {
 	tokens *access.Tokens
 }
 
-func (d dnsWithToken) with(ctx context.Context) context.Context {
-	return d.tokens.For(access.DNS).In(ctx)
+func (d dnsWithToken) withToken(ctx context.Context) context.Context {
+	return d.tokens.For(access.DNS).NewContext(ctx)
 }
 
 func (d dnsWithToken) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
-	return d.Source.Node(d.with(ctx), dc, name)
+	return d.Source.Node(d.withToken(ctx), dc, name)
 }
 
 func (d dnsWithToken) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
-	return d.Source.Service(d.with(ctx), dc, name)
+	return d.Source.Service(d.withToken(ctx), dc, name)
 }
 
 func (d dnsWithToken) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
-	return d.Source.ByAddress(d.with(ctx), dc, ip)
+	return d.Source.ByAddress(d.withToken(ctx), dc, ip)
 }
 
 func (d dnsWithToken) Query(ctx context.Context, rng *rand.Rand, dc, name string, asker catalog.Asker) (*dns.QueryAnswer, error) {
-	return d.Source.Query(d.with(ctx), rng, dc, name, asker)
+	return d.Source.Query(d.withToken(ctx), rng, dc, name, asker)
 }

@@ -12,13 +12,13 @@ import (
 )
 
 // The server port takes commands for the log from agents. It is no way around the rules.
-func TestAnAgentWritesOnlyWhatItsTokenAllows(t *testing.T) {
+func TestAgentCommandsAreAuthorized(t *testing.T) {
 	rules, _ := acl.Parse("p", `node "own" { policy = "write" }`)
-	who := &acl.Caller{Identity: acl.Identity{Token: &acl.Token{}, Rules: []*acl.Ruleset{rules}}}
+	caller := &acl.Caller{Identity: acl.Identity{Token: &acl.Token{}, Rules: []*acl.Ruleset{rules}}}
 	register := func(node string, s *catalog.Service) []byte {
 		return state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: node, Address: "10.0.0.1"}, Service: s})
 	}
-	if err := requireCommand(who, catalog.New(), register("own", nil)); err != nil {
+	if err := authorizeCommand(caller, catalog.New(), register("own", nil)); err != nil {
 		t.Error(err)
 	}
 	token, _ := state.ACLCommand(acl.Put(acl.OpCreate, &acl.Token{}))
@@ -27,7 +27,7 @@ func TestAnAgentWritesOnlyWhatItsTokenAllows(t *testing.T) {
 		token, state.KVCommand(kv.Command{Key: "a"}), server.RemovePeerCommand("id", ""), nil,
 		state.CatalogCommand(catalog.Command{Op: catalog.OpDeleteQuery, QueryID: "q"}),
 	} {
-		if err := requireCommand(who, catalog.New(), cmd); !errors.Is(err, acl.ErrDenied) {
+		if err := authorizeCommand(caller, catalog.New(), cmd); !errors.Is(err, acl.ErrDenied) {
 			t.Errorf("command %d: %v", i, err)
 		}
 	}

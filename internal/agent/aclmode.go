@@ -30,13 +30,13 @@ const tagACL = "acl"
 // about the cluster.
 const aclUnset = "unset"
 
-// fileGuarded, in a server's data directory, records that its cluster checks tokens.
-const fileGuarded = "acl-in-use"
+// fileACLInUse, in a server's data directory, records that its cluster checks tokens.
+const fileACLInUse = "acl-in-use"
 
 // aclMode is what an agent knows about its cluster's access control.
 type aclMode struct {
-	blank   bool        // the server had no log at its start
-	guarded atomic.Bool // fileGuarded exists
+	startedEmpty bool        // the server had no log at its start
+	inUse        atomic.Bool // fileACLInUse exists
 }
 
 // aclTag returns this agent's value of tagACL.
@@ -44,7 +44,7 @@ func (a *Agent) aclTag() string {
 	switch {
 	case a.cfg.ACL.Enabled:
 		return a.cfg.ACL.DefaultPolicy
-	case a.aclMode.guarded.Load():
+	case a.aclMode.inUse.Load():
 		return aclUnset
 	}
 	return "off"
@@ -67,14 +67,14 @@ var (
 	errACLsUnset    = errors.New("this cluster checks tokens, but this server was started without access control, so it serves nothing: start it with -secure or acl.enabled = true, or with acl.enabled = false if that is meant")
 )
 
-// unguarded returns an error if this server must serve nothing, because it checks no
+// checkACLMode returns an error if this server must serve nothing, because it checks no
 // tokens and its cluster does. Tokens alone do not show that: a cluster without
 // access control gets them by restoring the backup of another.
-func (a *Agent) unguarded() error {
+func (a *Agent) checkACLMode() error {
 	switch {
 	case a.server == nil || a.cfg.ACL.Enabled:
 		return nil
-	case !a.cfg.ACL.Off && (a.aclMode.guarded.Load() || a.peersMayCheck() && a.server.driver.View().ACL.Used()):
+	case !a.cfg.ACL.Off && (a.aclMode.inUse.Load() || a.peersMayCheckTokens() && a.server.driver.View().ACL.Used()):
 		return errACLsUnset
 	case a.serversDeny():
 		return errWeakerServer
@@ -82,53 +82,53 @@ func (a *Agent) unguarded() error {
 	return nil
 }
 
-// peersMayCheck reports whether other servers check tokens. Those of older releases
+// peersMayCheckTokens reports whether other servers check tokens. Those of older releases
 // do not say. A server that is new among them assumes it; one that was upgraded in
 // place has the settings that it had.
-func (a *Agent) peersMayCheck() bool {
+func (a *Agent) peersMayCheckTokens() bool {
 	mode := a.peers.get().ACL
-	return mode >= aclAllow || mode == aclUnknown && a.aclMode.blank
+	return mode >= aclAllow || mode == aclUnknown && a.aclMode.startedEmpty
 }
 
-// readGuarded reads fileGuarded. Older releases left only the first token.
-func (a *Agent) readGuarded() error {
+// loadACLInUse reads fileACLInUse. Older releases left only the first token.
+func (a *Agent) loadACLInUse() error {
 	if a.data == nil || !a.cfg.Server.Enabled {
 		return nil
 	}
 	if a.cfg.ACL.Off {
-		return a.writeGuarded(false)
+		return a.storeACLInUse(false)
 	}
-	text, err := os.ReadFile(a.data.file(fileGuarded))
+	text, err := os.ReadFile(a.data.file(fileACLInUse))
 	if errors.Is(err, os.ErrNotExist) {
-		_, err = os.Stat(a.data.file(fileFirstToken))
+		_, err = os.Stat(a.data.file(fileBootstrapToken))
 	}
-	a.aclMode.guarded.Store(!errors.Is(err, os.ErrNotExist) && strings.TrimSpace(string(text)) != "false")
+	a.aclMode.inUse.Store(!errors.Is(err, os.ErrNotExist) && strings.TrimSpace(string(text)) != "false")
 	return nil
 }
 
-func (a *Agent) writeGuarded(guarded bool) error {
-	a.aclMode.guarded.Store(guarded)
+func (a *Agent) storeACLInUse(inUse bool) error {
+	a.aclMode.inUse.Store(inUse)
 	if !a.data.writable() {
 		return nil
 	}
-	return durable.Replace(a.data.file(fileGuarded), []byte(strconv.FormatBool(guarded)+"\n"))
+	return durable.Replace(a.data.file(fileACLInUse), []byte(strconv.FormatBool(inUse)+"\n"))
 }
 
 // watchACLs records that the cluster checks tokens, and logs while this server serves
 // nothing for that reason. It ends with ctx.
 func (a *serverAgent) watchACLs(ctx context.Context) {
-	var logged time.Time
+	var lastLogged time.Time
 	for recorded := a.cfg.ACL.Off; ; {
-		checked := a.cfg.ACL.Enabled || a.peersMayCheck()
-		if !recorded && checked && (a.driver.View().ACL.Used() || a.serversDeny() || a.aclTag() == "deny") {
-			if err := a.writeGuarded(true); err != nil {
+		mayCheck := a.cfg.ACL.Enabled || a.peersMayCheckTokens()
+		if !recorded && mayCheck && (a.driver.View().ACL.Used() || a.serversDeny() || a.aclTag() == "deny") {
+			if err := a.storeACLInUse(true); err != nil {
 				a.log.Warn("acl: cannot record that the cluster checks tokens", "error", err)
 			}
 			recorded = true
 		}
-		if err := a.unguarded(); err != nil && time.Since(logged) > time.Minute {
+		if err := a.checkACLMode(); err != nil && time.Since(lastLogged) > time.Minute {
 			a.log.Error("acl: " + err.Error())
-			logged = time.Now()
+			lastLogged = time.Now()
 		}
 		if recorded && a.cfg.ACL.Enabled || !sleep(ctx, time.Second) {
 			return
@@ -136,11 +136,11 @@ func (a *serverAgent) watchACLs(ctx context.Context) {
 	}
 }
 
-// unlessUnguarded rejects users' requests while unguarded returns an error. The
+// withACLModeCheck rejects users' requests while unguarded returns an error. The
 // status routes need no token in any case.
-func (a *Agent) unlessUnguarded(h http.Handler) http.Handler {
+func (a *Agent) withACLModeCheck(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := a.unguarded(); err != nil && !strings.HasPrefix(a.routes.Resolve(r), "/v1/status/") {
+		if err := a.checkACLMode(); err != nil && !strings.HasPrefix(a.routes.Resolve(r), "/v1/status/") {
 			http.Error(w, "Permission denied: "+err.Error(), http.StatusForbidden)
 			return
 		}
@@ -148,13 +148,13 @@ func (a *Agent) unlessUnguarded(h http.Handler) http.Handler {
 	})
 }
 
-// unguardedStore fails all reads while unguarded returns an error.
-type unguardedStore struct {
+// aclModeStore fails all reads while unguarded returns an error.
+type aclModeStore struct {
 	*driver
-	unguarded func() error
+	checkACLMode func() error
 }
 
 // Barrier implements state.Replica.
-func (u unguardedStore) Barrier(ctx context.Context, mode state.ReadMode) error {
-	return cmp.Or(u.driver.Barrier(ctx, mode), u.unguarded()) // in this order: catching up may bring tokens
+func (u aclModeStore) Barrier(ctx context.Context, mode state.ReadMode) error {
+	return cmp.Or(u.driver.Barrier(ctx, mode), u.checkACLMode()) // in this order: catching up may bring tokens
 }

@@ -51,7 +51,7 @@ type Options struct {
 	LogDisk LogDisk         // holds a server's Raft log
 }
 
-func (opts *Options) fill() {
+func (opts *Options) setDefaults() {
 	if opts.Network == nil {
 		opts.Network = network.System
 	}
@@ -119,8 +119,8 @@ func (a *Agent) inWAN() bool { return a.server != nil && a.server.wan != nil }
 // Start starts an agent, which runs until Stop. If it fails, it undoes
 // everything, and the error says what is wrong and what to do.
 func Start(opts Options) (_ *Agent, err error) {
-	tuneCollector()
-	opts.fill()
+	tuneGC()
+	opts.setDefaults()
 	ctx, cancel := context.WithCancelCause(context.Background())
 	a := &Agent{
 		cfg: opts.Config, opts: opts, logStream: new(telemetry.LogStream), cancel: cancel,
@@ -171,12 +171,12 @@ func (a *Agent) build(ctx context.Context, ls *listeners) error {
 	if err := a.role().buildRole(ctx, c, ls); err != nil {
 		return err
 	}
-	a.notePeers(nil) // the only server of a cluster has no peers to wait for
+	a.updatePeerSettings(nil) // the only server of a cluster has no peers to wait for
 	if err := a.buildAccess(); err != nil {
 		return err
 	}
 	if a.server != nil {
-		a.cluster = gatedCluster{a.cluster, unguardedStore{a.server.driver, a.unguarded}} // outermost, because the ACL checks read the state too
+		a.cluster = gatedCluster{a.cluster, aclModeStore{a.server.driver, a.checkACLMode}} // outermost, because the ACL checks read the state too
 	}
 	a.lookups = lookup.New(a.lookupConfig(), a.cluster, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { a.api.ServeHTTP(w, r) }))
 	if err := a.newDNS(len(ls.dns)); err != nil {
@@ -201,16 +201,16 @@ func (a *Agent) buildServices(ctx context.Context, c loop.Clock) (err error) {
 
 // serve starts everything that build has created.
 func (a *Agent) serve(ctx context.Context, ls *listeners) {
-	a.goRun(func() { a.lan.Loop.Run(ctx) })
-	a.goRun(func() { a.lan.Run(ctx) })
-	a.goRun(func() { a.trust.Run(ctx) })
-	a.goRun(func() { a.storePeerSettings(ctx) })
-	a.goRun(func() { a.services.Run(ctx) })
+	a.spawn(func() { a.lan.Loop.Run(ctx) })
+	a.spawn(func() { a.lan.Run(ctx) })
+	a.spawn(func() { a.trust.Run(ctx) })
+	a.spawn(func() { a.storePeerSettings(ctx) })
+	a.spawn(func() { a.services.Run(ctx) })
 	if !a.cfg.Node.NoCoordinates {
-		a.goRun(func() { a.sendCoordinates(ctx) })
+		a.spawn(func() { a.sendCoordinates(ctx) })
 	}
-	a.goRun(func() {
-		if err := a.lan.JoinGroup(ctx, a.releaseBootstrap); err != nil {
+	a.spawn(func() {
+		if err := a.lan.JoinCluster(ctx, a.releaseBootstrap); err != nil {
 			a.fail(err)
 		}
 	})
@@ -220,7 +220,7 @@ func (a *Agent) serve(ctx context.Context, ls *listeners) {
 	a.serveDNS(ls)
 }
 
-func (a *Agent) goRun(f func()) {
+func (a *Agent) spawn(f func()) {
 	a.tasks.Add(1)
 	go func() { defer a.tasks.Done(); f() }()
 }
@@ -231,12 +231,12 @@ func (a *Agent) buildAPI(ctx context.Context) {
 	a.routes = a.newAPI(ctx, a.access)
 	a.api = a.routes
 	if a.adoptsACLs() {
-		open := a.newAPI(ctx, nil)
+		unguarded := a.newAPI(ctx, nil)
 		a.api = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if a.checksTokens() {
 				a.routes.ServeHTTP(w, r)
 			} else {
-				open.ServeHTTP(w, r)
+				unguarded.ServeHTTP(w, r)
 			}
 		})
 	}
@@ -247,16 +247,16 @@ func (a *Agent) newAPI(ctx context.Context, guard *access.Guard) *api.API {
 		Datacenter: a.cfg.Node.Datacenter, Agent: agentAPI{a, a.services},
 		MaxWaiting: a.cfg.Limits.Blocking, MaxValue: a.cfg.Limits.KVValue, MaxTxn: max(a.cfg.Limits.TxnBody, a.cfg.Limits.KVValue),
 		SessionTTLMin:     a.cfg.Limits.SessionTTLMin,
-		Rates:             rates(a.cfg.Limits.Rate),
+		Rates:             rateLimits(a.cfg.Limits.Rate),
 		DiscoveryMaxStale: a.cfg.HTTP.DiscoveryMaxStale, NoCache: !a.cfg.HTTP.UseCache, Context: ctx,
-		Gossip: a.gossip, Access: guard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
+		Gossip: a.gossipMembers, Access: guard, Jitter: a.opts.Rand.Duration, Seed: a.opts.Rand.Seed,
 	}
 	if !a.cfg.Statsd.NoHost {
 		c.MetricsHost, _ = os.Hostname()
 	}
 	if a.server != nil {
-		c.Store, c.Datacenters, c.Elsewhere = unguardedStore{a.server.driver, a.unguarded}, a.server.others, a.server.elsewhere
-		c.AskDatacenter = a.server.others.Do
+		c.Store, c.Datacenters, c.Elsewhere = aclModeStore{a.server.driver, a.checkACLMode}, a.server.datacenters, a.server.failoverTargets
+		c.AskDatacenter = a.server.datacenters.Do
 	} else {
 		c.Forward = a.client.remote.Proxy()
 	}
@@ -277,29 +277,29 @@ func (a *Agent) Failed() <-chan error { return a.fatal }
 // client asked it to.
 func (a *Agent) Leaving() <-chan struct{} { return a.leaving }
 
-// Withdraw removes a server from the cluster, so that it may Leave. If the
+// LeaveRaft removes a server from the cluster, so that it may Leave. If the
 // other servers need it, Withdraw changes nothing and returns an error that
 // says why. It takes at most as long as patience. A client may always leave.
-func (a *Agent) Withdraw(ctx context.Context, patience time.Duration) error {
+func (a *Agent) LeaveRaft(ctx context.Context, timeout time.Duration) error {
 	if a.server == nil {
 		return nil
 	}
-	return a.server.driver.withdraw(ctx, patience)
+	return a.server.driver.leaveCluster(ctx, timeout)
 }
 
 // Leave tells the other members that this agent leaves. Call Withdraw before it
 // and Stop after it. Leave ends anti-entropy first: the leader removes this
 // node from the catalog, and the agent must not register it again.
 func (a *Agent) Leave(ctx context.Context) error {
-	a.services.Quiet(ctx)
+	a.services.StopSync(ctx)
 	if a.inWAN() {
-		var told sync.WaitGroup
-		told.Go(func() {
+		var wanLeave sync.WaitGroup
+		wanLeave.Go(func() {
 			if err := a.server.wan.Leave(ctx); err != nil {
 				a.log.Warn("agent: the other datacenters will take it for failed", "pool", "wan", "error", err)
 			}
 		})
-		defer told.Wait()
+		defer wanLeave.Wait()
 	}
 	return a.lan.Leave(ctx)
 }
@@ -324,7 +324,7 @@ func (a *Agent) stop(timeout time.Duration) {
 		go s.Shutdown(ctx)
 	}
 	if a.server != nil {
-		a.server.driver.resign(ctx)
+		a.server.driver.prepareShutdown(ctx)
 	}
 	a.cancel(loop.ErrStopped)
 	for _, s := range a.http {

@@ -33,7 +33,7 @@ func (h agentAPI) Members(wan bool) []api.Member {
 	case !wan:
 		ms = h.lan.Members()
 	case h.inWAN(): // otherwise the list is empty, as in Consul
-		ms = h.server.others.withAbsent(h.server.wan.Members())
+		ms = h.server.datacenters.withAbsent(h.server.wan.Members())
 	}
 	out := make([]api.Member, len(ms))
 	for i, m := range ms {
@@ -108,7 +108,7 @@ func (h agentAPI) LeaveWAN(ctx context.Context) error {
 // left or stayed.
 func (h agentAPI) Leave(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
-	if err := h.Withdraw(ctx, server.LeavePatience); err != nil {
+	if err := h.LeaveRaft(ctx, server.LeaveTimeout); err != nil {
 		h.log.Warn("agent: does not leave", "error", err)
 		return err
 	}
@@ -121,7 +121,7 @@ func (h agentAPI) Leave(ctx context.Context) error {
 func (h agentAPI) ForceLeave(ctx context.Context, name string, prune bool) error {
 	switch err := h.forceLeave(ctx, name, prune); {
 	case errors.Is(err, swim.ErrNoMember):
-		return h.forgetNode(ctx, name)
+		return h.deregisterUnknownNode(ctx, name)
 	case errors.Is(err, swim.ErrLive):
 		return api.ErrAlive
 	default:
@@ -129,15 +129,15 @@ func (h agentAPI) ForceLeave(ctx context.Context, name string, prune bool) error
 	}
 }
 
-// forgetNode removes a node from the catalog that gossip does not know. Such a
+// deregisterUnknownNode removes a node from the catalog that gossip does not know. Such a
 // node was gone before any of the present agents was started.
-func (h agentAPI) forgetNode(ctx context.Context, name string) error {
+func (h agentAPI) deregisterUnknownNode(ctx context.Context, name string) error {
 	v, err := h.cluster.Registered(ctx, name)
 	if err != nil {
 		return err
 	}
-	lost := slices.ContainsFunc(v.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth && c.Status == catalog.Critical })
-	if v.Node == nil || !lost {
+	failed := slices.ContainsFunc(v.Checks, func(c *catalog.Check) bool { return c.CheckID == catalog.SerfHealth && c.Status == catalog.Critical })
+	if v.Node == nil || !failed {
 		if !h.inWAN() && strings.Contains(name, ".") {
 			return api.Missingf("no member of the name %q is known here; for a server of another datacenter ask a server, with -http-addr", name)
 		}
@@ -176,19 +176,19 @@ func (h agentAPI) Fire(ctx context.Context, e api.UserEvent) (fired api.UserEven
 // Events implements api.Events.
 func (h agentAPI) Events() ([]api.UserEvent, <-chan struct{}) { return h.events.Newest() }
 
-// heardEvent is called on the pool's loop for each user event of the group.
+// onUserEvent is called on the pool's loop for each user event of the group.
 // Whether an event is meant for this agent depends on its services, so it is
 // decided on their loop. If too much is waiting for that loop, the event is
 // lost. Events may also be lost in the network.
-func (a *Agent) heardEvent(u swim.UserEvent) {
+func (a *Agent) onUserEvent(u swim.UserEvent) {
 	e := telemetry.UserEvent(u)
-	kept := a.services.TryServices(func(services []*catalog.Service) {
+	queued := a.services.TryServices(func(services []*catalog.Service) {
 		if telemetry.ForNode(e, a.cfg.Node.Name, services) {
 			a.events.Add(e)
 			a.log.Debug("event: received", "event", e.Name, "id", e.ID)
 		}
 	})
-	if !kept {
+	if !queued {
 		a.log.Warn("event: lost, too much else is waiting", "event", e.Name, "id", e.ID)
 	}
 }

@@ -19,7 +19,7 @@ func (a *serverAgent) initAutopilot(ctx context.Context) {
 			}
 			return
 		}
-		if a.driver.server.Status().Leading {
+		if a.driver.core.Status().Leading {
 			if _, err := a.driver.Write(ctx, state.CASAutopilotCommand(initial, 0)); err != nil {
 				a.log.Debug("autopilot: cannot store the initial configuration yet", "error", err)
 			}

@@ -27,16 +27,16 @@ import (
 // them with all other servers in rounds. Package wan has the rules.
 type binder struct {
 	*serverAgent
-	changed    chan struct{} // receives a value when a round is due
-	answered   atomic.Bool   // all WAN join targets have answered
-	ready      atomic.Bool   // the bindings come from the file, or from a first round
-	remembered bool          // the server had WAN peers before this start
+	changed          chan struct{} // receives a value when a round is due
+	targetsResponded atomic.Bool   // all WAN join targets have answered
+	ready            atomic.Bool   // the bindings come from the file, or from a first round
+	hadPeers         bool          // the server had WAN peers before this start
 
-	mu      slowlock.Mutex // held while the directory is changed and stored
-	stored  []wan.Binding  // the contents of the file
-	hasFile bool
-	failed  error           // of the last attempt to write the file
-	logged  map[string]bool // the conflicts that were reported and still exist
+	mu       slowlock.Mutex // held while the directory is changed and stored
+	stored   []wan.Binding  // the contents of the file
+	hasFile  bool
+	storeErr error           // of the last attempt to write the file
+	logged   map[string]bool // the conflicts that were reported and still exist
 }
 
 // fileBindings is the file in the data directory that keeps a bindingsFile.
@@ -51,7 +51,7 @@ const bindingsFormat = 1
 
 const (
 	exchangeTimeout = 3 * time.Second
-	roundEvery      = time.Minute
+	roundInterval   = time.Minute
 	roundRetry      = 5 * time.Second        // after a round that left something undone
 	roundGap        = 100 * time.Millisecond // at least, between two rounds
 
@@ -61,8 +61,8 @@ const (
 	joinTimeout = 30 * time.Second
 )
 
-func (a *serverAgent) newBinder(out bool) (*binder, error) {
-	b := &binder{serverAgent: a, changed: make(chan struct{}, 1), remembered: gossip.Knows(a.data.file(fileWAN))}
+func (a *serverAgent) newBinder(left bool) (*binder, error) {
+	b := &binder{serverAgent: a, changed: make(chan struct{}, 1), hadPeers: gossip.HasKnownMembers(a.data.file(fileWAN))}
 	if a.data != nil {
 		var f bindingsFile
 		text, err := os.ReadFile(a.data.file(fileBindings))
@@ -77,10 +77,10 @@ func (a *serverAgent) newBinder(out bool) (*binder, error) {
 		b.stored, b.hasFile = f.Bindings, err == nil
 		b.ready.Store(b.hasFile)
 	}
-	a.others.Change(func(d *wan.Directory) {
+	a.datacenters.Change(func(d *wan.Directory) {
 		d.Load(b.stored)
 		d.Joining = !b.hasFile
-		d.SetOut(out)
+		d.SetLeftPool(left)
 	})
 	return b, nil
 }
@@ -91,7 +91,7 @@ func (b *binder) serve(port *transport.Port) {
 		return
 	}
 	port.ServeBindings(func(m wan.Message) (response wan.Message) {
-		b.change(func(d *wan.Directory) {
+		b.update(func(d *wan.Directory) {
 			d.Receive(m)
 			response = d.Message()
 		})
@@ -99,121 +99,121 @@ func (b *binder) serve(port *transport.Port) {
 	})
 }
 
-// look asks for a round.
-func (b *binder) look() {
+// requestRound asks for a round.
+func (b *binder) requestRound() {
 	select {
 	case b.changed <- struct{}{}:
 	default:
 	}
 }
 
-func (b *binder) targetsAnswered() {
-	b.answered.Store(true)
-	b.look()
+func (b *binder) onTargetsResponded() {
+	b.targetsResponded.Store(true)
+	b.requestRound()
 }
 
-// behind reports whether this server has yet to ask an existing cluster for its bindings.
-func (b *binder) behind() bool {
+// needsFirstSync reports whether this server has yet to ask an existing cluster for its bindings.
+func (b *binder) needsFirstSync() bool {
 	return !b.ready.Load() && slices.ContainsFunc(b.lan.Members(), func(m swim.Member) bool { return m.ID != b.id && roster.AgentOf(m).Cluster != 0 })
 }
 
-// refuse is the WAN pool's swim.Config Refuse.
-func (b *binder) refuse(newcomers, members []swim.Member) (err error) {
-	if b.behind() && !strings.EqualFold(roster.AgentOf(newcomers[0]).Datacenter, b.cfg.Node.Datacenter) {
+// checkAdmission is the WAN pool's swim.Config Refuse.
+func (b *binder) checkAdmission(joining, members []swim.Member) (err error) {
+	if b.needsFirstSync() && !strings.EqualFold(roster.AgentOf(joining[0]).Datacenter, b.cfg.Node.Datacenter) {
 		return errors.New("this server has not learned yet which cluster has each datacenter's name")
 	}
-	b.others.View(func(d *wan.Directory) {
-		if err = d.Refuse(newcomers, members); d.Sighted() {
-			b.look()
+	b.datacenters.View(func(d *wan.Directory) {
+		if err = d.CheckAdmission(joining, members); d.TakeNewCandidate() {
+			b.requestRound()
 		}
 	})
 	return err
 }
 
-// conflict is the WAN pool's gossip.Events Conflict.
-func (b *binder) conflict(newcomer, holder swim.Member) {
-	b.others.View(func(d *wan.Directory) {
-		if d.Conflict(newcomer.Addr, holder); d.Sighted() {
-			b.look()
+// onConflict is the WAN pool's gossip.Events Conflict.
+func (b *binder) onConflict(joining, holder swim.Member) {
+	b.datacenters.View(func(d *wan.Directory) {
+		if d.RecordConflict(joining.Addr, holder); d.TakeNewCandidate() {
+			b.requestRound()
 		}
 	})
 }
 
-// explain adds to the error of a failed join why the other end refuses this cluster,
+// explainJoinError adds to the error of a failed join why the other end refuses this cluster,
 // if it says so. It does that in its next round.
-func (b *binder) explain(ctx context.Context, failed error) (why error) {
-	b.others.Await(ctx, 5*roundGap, func(d *wan.Directory) bool {
-		why = d.Refused()
-		return why != nil
+func (b *binder) explainJoinError(ctx context.Context, joinErr error) (reason error) {
+	b.datacenters.Await(ctx, 5*roundGap, func(d *wan.Directory) bool {
+		reason = d.Rejection()
+		return reason != nil
 	})
-	return errors.Join(failed, why)
+	return errors.Join(joinErr, reason)
 }
 
 // forget removes a server that is known only from a binding.
 func (b *binder) forget(server string) (found bool) {
-	if b.change(func(d *wan.Directory) { found = d.Forget(server) }); found {
-		b.look()
+	if b.update(func(d *wan.Directory) { found = d.Forget(server) }); found {
+		b.requestRound()
 	}
 	return found
 }
 
-// change calls f, and then stores and logs what has changed in the directory.
-func (b *binder) change(f func(*wan.Directory)) {
+// update calls f, and then stores and logs what has changed in the directory.
+func (b *binder) update(f func(*wan.Directory)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var now []wan.Binding
+	var bindings []wan.Binding
 	var conflicts []string
-	var joining, sighted bool
-	b.others.View(func(d *wan.Directory) {
+	var joining, newCandidate bool
+	b.datacenters.View(func(d *wan.Directory) {
 		f(d)
-		now, conflicts, joining, sighted = d.Bindings(), conflictsIn(d), d.Joining, d.Sighted()
+		bindings, conflicts, joining, newCandidate = d.Bindings(), describeConflicts(d), d.Joining, d.TakeNewCandidate()
 	})
-	rebound := b.logChanges(now, conflicts)
-	if b.data != nil && (!reflect.DeepEqual(now, b.stored) || b.failed != nil || !b.hasFile && !joining && b.answered.Load()) {
-		text, err := json.Marshal(bindingsFile{bindingsFormat, now})
+	rebound := b.logChanges(bindings, conflicts)
+	if b.data != nil && (!reflect.DeepEqual(bindings, b.stored) || b.storeErr != nil || !b.hasFile && !joining && b.targetsResponded.Load()) {
+		text, err := json.Marshal(bindingsFile{bindingsFormat, bindings})
 		if err == nil {
 			err = durable.Replace(b.data.file(fileBindings), text)
 		}
-		if err != nil && b.failed == nil {
+		if err != nil && b.storeErr == nil {
 			b.log.Warn("agent: cannot store which cluster has each datacenter's name", "error", err)
 		}
-		b.hasFile, b.failed = b.hasFile || err == nil, err
+		b.hasFile, b.storeErr = b.hasFile || err == nil, err
 	}
-	b.stored = now
-	b.noteOwnEpoch()
-	b.others.Change(func(d *wan.Directory) { d.Stored(now) }) // also after a failure: the other servers have them
-	if rebound || sighted {
-		b.look()
+	b.stored = bindings
+	b.reportRemoteEpoch()
+	b.datacenters.Change(func(d *wan.Directory) { d.MarkStored(bindings) }) // also after a failure: the other servers have them
+	if rebound || newCandidate {
+		b.requestRound()
 	}
 }
 
-// noteOwnEpoch tells the server if other datacenters know of a recovery that it has missed.
-func (b *binder) noteOwnEpoch() {
-	self := b.driver.server.Status().Identity
+// reportRemoteEpoch tells the server if other datacenters know of a recovery that it has missed.
+func (b *binder) reportRemoteEpoch() {
+	self := b.driver.core.Status().Identity
 	for _, own := range b.stored {
 		if strings.EqualFold(own.Name, b.cfg.Node.Datacenter) && own.Cluster == self.Cluster && own.Epoch > self.Epoch {
-			b.driver.TryPost(func(time.Duration) { b.driver.server.NoteEpoch(own.Epoch) }) // the next round repeats it
+			b.driver.TryPost(func(time.Duration) { b.driver.core.SetRemoteEpoch(own.Epoch) }) // the next round repeats it
 		}
 	}
 }
 
-// conflictsIn describes the names that two clusters claim.
-func conflictsIn(d *wan.Directory) (texts []string) {
-	if err := d.Refused(); err != nil {
-		texts = append(texts, "the other datacenters refuse this cluster: "+err.Error())
+// describeConflicts describes the names that two clusters claim.
+func describeConflicts(d *wan.Directory) (messages []string) {
+	if err := d.Rejection(); err != nil {
+		messages = append(messages, "the other datacenters refuse this cluster: "+err.Error())
 	}
 	for _, l := range d.List() {
 		for _, k := range l.Candidates {
 			if err := d.CheckCaller(l.Name, k.Cluster); err != nil {
-				texts = append(texts, "a cluster is refused in the WAN pool: "+err.Error())
+				messages = append(messages, "a cluster is refused in the WAN pool: "+err.Error())
 			}
 		}
 	}
-	return texts
+	return messages
 }
 
 // logChanges logs new conflicts and bindings. It reports whether a name has a new cluster.
-func (b *binder) logChanges(now []wan.Binding, conflicts []string) (rebound bool) {
+func (b *binder) logChanges(bindings []wan.Binding, conflicts []string) (rebound bool) {
 	logged := map[string]bool{}
 	for _, text := range conflicts {
 		if logged[text] = true; !b.logged[text] {
@@ -221,14 +221,14 @@ func (b *binder) logChanges(now []wan.Binding, conflicts []string) (rebound bool
 		}
 	}
 	b.logged = logged
-	for _, n := range now {
+	for _, n := range bindings {
 		i := slices.IndexFunc(b.stored, func(old wan.Binding) bool { return strings.EqualFold(old.Name, n.Name) })
 		if i >= 0 && b.stored[i].Cluster != n.Cluster {
-			b.log.Warn("agent: a datacenter's name now belongs to another cluster", "datacenter", n.Name, "was", hex(b.stored[i].Cluster), "now", hex(n.Cluster))
+			b.log.Warn("agent: a datacenter's name now belongs to another cluster", "datacenter", n.Name, "was", formatClusterID(b.stored[i].Cluster), "now", formatClusterID(n.Cluster))
 		}
 		rebound = rebound || i < 0 || b.stored[i].Cluster != n.Cluster
 	}
 	return rebound
 }
 
-func hex(c raft.ClusterID) string { return fmt.Sprintf("%x", uint64(c)) }
+func formatClusterID(c raft.ClusterID) string { return fmt.Sprintf("%x", uint64(c)) }

@@ -20,8 +20,8 @@ import (
 	"praetor/internal/lib/network/memnet"
 )
 
-// sites is servers of several datacenters that keep their data across restarts.
-type sites struct {
+// multiDC is servers of several datacenters that keep their data across restarts.
+type multiDC struct {
 	*memCluster
 	dirs   map[int]string
 	args   map[int][]string
@@ -40,19 +40,19 @@ func (l *syncLog) Write(b []byte) (int, error) {
 	return l.Builder.Write(b)
 }
 
-// inSites runs f with server 1 as dc1 and server 2, named b, as dc2.
-func inSites(t *testing.T, name string, f func(s *sites), flags ...string) {
+// runMultiDC runs f with server 1 as dc1 and server 2, named b, as dc2.
+func runMultiDC(t *testing.T, name string, f func(s *multiDC), flags ...string) {
 	testdepth.SkipIfShort(t, "runs several datacenters of whole agents")
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := &memCluster{t: t, net: memnet.New(1), hosts: map[int]*memnet.Host{}, agents: map[int]*Agent{}, flags: flags}
 			c.user = c.net.Boot(memAddr(100))
 			defer c.stop()
-			s := &sites{memCluster: c, dirs: map[int]string{}, args: map[int][]string{}}
-			s.build(1, "a", "dc1", "-bootstrap")
-			s.build(2, "b", "dc2", "-bootstrap", toDC1)
-			s.until(1, "PUT", "/v1/kv/a?dc=dc2", "real")
-			s.until(2, "PUT", "/v1/kv/a?dc=dc1", "real")
+			s := &multiDC{memCluster: c, dirs: map[int]string{}, args: map[int][]string{}}
+			s.startFresh(1, "a", "dc1", "-bootstrap")
+			s.startFresh(2, "b", "dc2", "-bootstrap", joinDC1)
+			s.retry(1, "PUT", "/v1/kv/a?dc=dc2", "real")
+			s.retry(2, "PUT", "/v1/kv/a?dc=dc1", "real")
 			time.Sleep(5 * time.Second)
 			f(s)
 		})
@@ -60,17 +60,17 @@ func inSites(t *testing.T, name string, f func(s *sites), flags ...string) {
 }
 
 const (
-	toDC1     = "-retry-join-wan=127.0.0.1"
+	joinDC1   = "-retry-join-wan=127.0.0.1"
 	acceptDC2 = "/v1/operator/datacenter/accept/dc2"
 )
 
-// build starts a server with an empty data directory.
-func (s *sites) build(n int, node, dc string, flags ...string) {
+// startFresh starts a server with an empty data directory.
+func (s *multiDC) startFresh(n int, node, dc string, flags ...string) {
 	s.dirs[n], s.args[n] = s.t.TempDir(), append(flags, "-node="+node, "-datacenter="+dc)
 	s.boot(n)
 }
 
-func (s *sites) boot(n int) {
+func (s *multiDC) boot(n int) {
 	ip := memAddr(n).String()
 	args := append([]string{"-server", "-bind=" + ip, "-client=" + ip, "-data-dir=" + s.dirs[n]}, s.args[n]...)
 	cfg, _, err := config.Load(append(args, s.flags...), config.OS())
@@ -83,14 +83,14 @@ func (s *sites) boot(n int) {
 	s.must(err)
 }
 
-func (s *sites) kill(n int) {
+func (s *multiDC) kill(n int) {
 	s.hosts[n].Kill()
 	s.agents[n].Abort()
 	delete(s.agents, n)
 }
 
-// says checks that the status and body of a response contain a text.
-func (s *sites) says(n int, method, target, want string) {
+// expectResponse checks that the status and body of a response contain a text.
+func (s *multiDC) expectResponse(n int, method, target, want string) {
 	s.t.Helper()
 	req, _ := http.NewRequest(method, "http://"+memAddr(n).String()+":8500"+target, nil)
 	resp, err := (&http.Transport{DialContext: s.user.DialContext, DisableKeepAlives: true}).RoundTrip(req)
@@ -102,7 +102,7 @@ func (s *sites) says(n int, method, target, want string) {
 	}
 }
 
-func (s *sites) logged(n int, want string) {
+func (s *multiDC) expectLog(n int, want string) {
 	s.t.Helper()
 	v, _ := s.logs.Load(n)
 	log := v.(*syncLog)
@@ -113,178 +113,178 @@ func (s *sites) logged(n int, want string) {
 	}
 }
 
-func TestACopyNeverGetsADatacentersRequests(t *testing.T) {
-	outages := map[string]func(s *sites){
-		"down":   func(s *sites) { s.kill(2) },
-		"reaped": func(s *sites) { s.kill(2); time.Sleep(8 * time.Minute) },
-		"left":   func(s *sites) { s.must(s.agents[2].server.wan.Leave(context.Background())); s.kill(2) },
+func TestDuplicateClusterNeverReceivesRequests(t *testing.T) {
+	outages := map[string]func(s *multiDC){
+		"down":   func(s *multiDC) { s.kill(2) },
+		"reaped": func(s *multiDC) { s.kill(2); time.Sleep(8 * time.Minute) },
+		"left":   func(s *multiDC) { s.must(s.agents[2].server.wan.Leave(context.Background())); s.kill(2) },
 	}
-	copies := map[string]struct {
+	duplicates := map[string]struct {
 		n    int
 		node string
 	}{"other name": {3, "c"}, "same name": {3, "b"}, "same name and address": {2, "b"}}
-	for outage, begin := range outages {
-		for kind, twin := range copies {
-			inSites(t, outage+"/"+kind, func(s *sites) {
+	for outage, startOutage := range outages {
+		for kind, dup := range duplicates {
+			runMultiDC(t, outage+"/"+kind, func(s *multiDC) {
 				dir, args := s.dirs[2], s.args[2]
-				begin(s)
-				s.build(twin.n, twin.node, "dc2", "-bootstrap", toDC1, "-retry-interval-wan=1s")
+				startOutage(s)
+				s.startFresh(dup.n, dup.node, "dc2", "-bootstrap", joinDC1, "-retry-interval-wan=1s")
 				time.Sleep(10 * time.Second)
-				s.says(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+				s.expectResponse(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
 				s.kill(1)
 				s.boot(1)
-				s.build(4, "d", "dc1", "-retry-join=127.0.0.1")
-				s.build(5, "e", "dc3", "-bootstrap", toDC1)
+				s.startFresh(4, "d", "dc1", "-retry-join=127.0.0.1")
+				s.startFresh(5, "e", "dc3", "-bootstrap", joinDC1)
 				time.Sleep(20 * time.Second)
 				for _, n := range []int{1, 4, 5} {
-					s.says(n, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+					s.expectResponse(n, "PUT", "/v1/kv/a?dc=dc2", "500 ")
 				}
-				s.says(twin.n, "PUT", "/v1/kv/a?dc=dc1", "500 ")
-				if twin.n == 2 {
+				s.expectResponse(dup.n, "PUT", "/v1/kv/a?dc=dc1", "500 ")
+				if dup.n == 2 {
 					s.kill(2)
 				}
 				s.dirs[2], s.args[2] = dir, args
 				s.boot(2)
 				for _, n := range []int{1, 4, 5} {
-					s.until(n, "GET", "/v1/kv/a?dc=dc2", "") // only the real cluster has the key
+					s.retry(n, "GET", "/v1/kv/a?dc=dc2", "") // only the real cluster has the key
 				}
 			}, "-hcl", `reconnect_timeout_wan = "5m"`)
 		}
 	}
 }
 
-func TestBothSidesLogARefusedCluster(t *testing.T) {
-	inSites(t, "copy", func(s *sites) {
-		s.build(3, "c", "dc2", "-bootstrap", toDC1)
+func TestBothSidesLogRejectedCluster(t *testing.T) {
+	runMultiDC(t, "copy", func(s *multiDC) {
+		s.startFresh(3, "c", "dc2", "-bootstrap", joinDC1)
 		time.Sleep(5 * time.Second)
-		s.logged(1, "a cluster is refused in the WAN pool")
-		s.logged(3, "the other datacenters refuse this cluster")
-		s.says(3, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "operator datacenter accept dc2")
-		s.says(1, "PUT", acceptDC2, "still running: b.dc2")
-		s.says(1, "GET", "/v1/operator/datacenters", `"Servers":["c.dc2"]}]`)
+		s.expectLog(1, "a cluster is refused in the WAN pool")
+		s.expectLog(3, "the other datacenters refuse this cluster")
+		s.expectResponse(3, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "operator datacenter accept dc2")
+		s.expectResponse(1, "PUT", acceptDC2, "still running: b.dc2")
+		s.expectResponse(1, "GET", "/v1/operator/datacenters", `"Servers":["c.dc2"]}]`)
 	})
 }
 
-func TestAThirdDatacenterThatMetTheCopyFirstIsCorrected(t *testing.T) {
-	inSites(t, "copy", func(s *sites) {
+func TestBindingToDuplicateClusterIsCorrected(t *testing.T) {
+	runMultiDC(t, "copy", func(s *multiDC) {
 		s.kill(2)
 		time.Sleep(2 * time.Minute)
-		s.build(3, "c", "dc2", "-bootstrap")
-		s.build(5, "e", "dc3", "-bootstrap", "-retry-join-wan=127.0.0.3")
-		s.until(5, "PUT", "/v1/kv/b?dc=dc2", "")
-		s.until(5, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "")
+		s.startFresh(3, "c", "dc2", "-bootstrap")
+		s.startFresh(5, "e", "dc3", "-bootstrap", "-retry-join-wan=127.0.0.3")
+		s.retry(5, "PUT", "/v1/kv/b?dc=dc2", "")
+		s.retry(5, "PUT", "/v1/agent/join/127.0.0.1?wan=1", "")
 		time.Sleep(5 * time.Second)
-		s.says(5, "PUT", "/v1/kv/b?dc=dc2", "500 ")
+		s.expectResponse(5, "PUT", "/v1/kv/b?dc=dc2", "500 ")
 		s.boot(2)
-		s.until(5, "GET", "/v1/kv/a?dc=dc2", "")
-		s.until(1, "GET", "/v1/kv/a?dc=dc2", "")
+		s.retry(5, "GET", "/v1/kv/a?dc=dc2", "")
+		s.retry(1, "GET", "/v1/kv/a?dc=dc2", "")
 	})
 }
 
-func TestARebuiltDatacenterWorksOnceItIsAccepted(t *testing.T) {
+func TestRebuiltDatacenterWorksAfterAccept(t *testing.T) {
 	for name, n := range map[string]int{"same address": 2, "new name": 3, "new address": 4} {
-		inSites(t, name, func(s *sites) {
-			s.build(5, "e", "dc3", "-bootstrap", toDC1)
-			s.build(6, "f", "dc4", "-bootstrap", toDC1)
-			s.until(6, "GET", "/v1/kv/a?dc=dc2", "")
+		runMultiDC(t, name, func(s *multiDC) {
+			s.startFresh(5, "e", "dc3", "-bootstrap", joinDC1)
+			s.startFresh(6, "f", "dc4", "-bootstrap", joinDC1)
+			s.retry(6, "GET", "/v1/kv/a?dc=dc2", "")
 			time.Sleep(5 * time.Second)
 			oldDir, oldArgs := s.dirs[2], s.args[2]
 			s.kill(2)
 			s.kill(6)
-			s.says(5, "PUT", acceptDC2, "No cluster waits")
-			s.build(n, map[int]string{2: "b", 3: "c", 4: "b"}[n], "dc2", "-bootstrap", toDC1)
+			s.expectResponse(5, "PUT", acceptDC2, "No cluster waits")
+			s.startFresh(n, map[int]string{2: "b", 3: "c", 4: "b"}[n], "dc2", "-bootstrap", joinDC1)
 			time.Sleep(5 * time.Second)
-			s.says(1, "PUT", "/v1/kv/new?dc=dc2", "praetor operator datacenter accept dc2")
-			s.says(5, "PUT", acceptDC2, `"Unreached":["f.dc4"]`)
-			s.says(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
-			s.says(n, "PUT", "/v1/kv/new?dc=dc3", "200 true")
-			s.says(1, "PUT", acceptDC2, "200 ")
+			s.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "praetor operator datacenter accept dc2")
+			s.expectResponse(5, "PUT", acceptDC2, `"Unreached":["f.dc4"]`)
+			s.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
+			s.expectResponse(n, "PUT", "/v1/kv/new?dc=dc3", "200 true")
+			s.expectResponse(1, "PUT", acceptDC2, "200 ")
 
 			s.dirs[7], s.args[7] = oldDir, oldArgs // the old cluster returns
 			s.boot(7)
 			s.boot(6)
 			time.Sleep(10 * time.Second)
 			for _, caller := range []int{1, 5, 6} {
-				s.says(caller, "GET", "/v1/kv/new?dc=dc2", "200 ")
+				s.expectResponse(caller, "GET", "/v1/kv/new?dc=dc2", "200 ")
 			}
-			s.says(7, "PUT", "/v1/kv/old?dc=dc1", "two clusters are called")
+			s.expectResponse(7, "PUT", "/v1/kv/old?dc=dc1", "two clusters are called")
 			s.kill(7)
 			time.Sleep(3 * time.Minute) // until gossip frees the old server's name
-			s.says(1, "GET", "/v1/agent/members?wan=1", fmt.Sprintf(`"id":%q`, s.agents[n].id))
+			s.expectResponse(1, "GET", "/v1/agent/members?wan=1", fmt.Sprintf(`"id":%q`, s.agents[n].id))
 		}, "-encrypt=pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=")
 	}
 }
 
-func TestAcceptAsksWhichOfSeveralClusters(t *testing.T) {
-	inSites(t, "two", func(s *sites) {
+func TestAcceptRequiresChoiceAmongCandidates(t *testing.T) {
+	runMultiDC(t, "two", func(s *multiDC) {
 		s.kill(2)
-		s.build(3, "c", "dc2", "-bootstrap", toDC1)
-		s.build(4, "d", "dc2", "-bootstrap", toDC1)
+		s.startFresh(3, "c", "dc2", "-bootstrap", joinDC1)
+		s.startFresh(4, "d", "dc2", "-bootstrap", joinDC1)
 		time.Sleep(5 * time.Second)
-		s.says(1, "PUT", acceptDC2, "Select one with -cluster")
-		s.says(3, "PUT", acceptDC2, "cannot accept itself")
-		s.says(1, "PUT", acceptDC2+"?cluster="+hex(s.agents[4].server.others.Self().Cluster), `200 `)
-		s.says(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
-		s.says(4, "GET", "/v1/kv/new", "200 ")
+		s.expectResponse(1, "PUT", acceptDC2, "Select one with -cluster")
+		s.expectResponse(3, "PUT", acceptDC2, "cannot accept itself")
+		s.expectResponse(1, "PUT", acceptDC2+"?cluster="+formatClusterID(s.agents[4].server.datacenters.Self().Cluster), `200 `)
+		s.expectResponse(1, "PUT", "/v1/kv/new?dc=dc2", "200 true")
+		s.expectResponse(4, "GET", "/v1/kv/new", "200 ")
 	})
 }
 
-func TestASecondaryAcceptsItsRebuiltPrimaryWithTheRecoveryToken(t *testing.T) {
-	inSites(t, "deny", func(s *sites) {
+func TestSecondaryAcceptsRebuiltPrimaryWithRecoveryToken(t *testing.T) {
+	runMultiDC(t, "deny", func(s *multiDC) {
 		s.kill(1)
 		s.kill(2)
 		s.flags = []string{"-hcl", `primary_datacenter = "dc1"
 			acl { enabled = true, default_policy = "deny", down_policy = "deny", tokens { agent_recovery = "rescue" } }`}
 		s.boot(2)
-		s.build(1, "a", "dc1", "-bootstrap")
+		s.startFresh(1, "a", "dc1", "-bootstrap")
 		time.Sleep(5 * time.Second)
-		s.says(2, "PUT", "/v1/operator/datacenter/accept/dc1", "403 ")
-		s.says(2, "PUT", "/v1/operator/datacenter/accept/dc1?token=rescue", "200 ")
-		s.says(2, "PUT", "/v1/operator/datacenter/accept/dc1", "lacks permission")
+		s.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1", "403 ")
+		s.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1?token=rescue", "200 ")
+		s.expectResponse(2, "PUT", "/v1/operator/datacenter/accept/dc1", "lacks permission")
 	})
 }
 
-func TestARestartedServerKnowsTheOtherDatacenters(t *testing.T) {
-	servfail := func(s *sites) {
+func TestRestartedServerRemembersDatacenters(t *testing.T) {
+	expectServfail := func(s *multiDC) {
 		s.t.Helper()
 		if err := s.do(1, "DNS", "consul.service.dc2.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
 			s.t.Errorf("DNS: %v, want SERVFAIL", err)
 		}
 	}
-	inSites(t, "with its file", func(s *sites) {
+	runMultiDC(t, "with its file", func(s *multiDC) {
 		s.kill(1)
 		s.kill(2)
 		s.boot(1)
-		s.says(1, "GET", "/v1/catalog/datacenters", `["dc1","dc2"]`)
-		servfail(s)
-		s.says(1, "PUT", "/v1/agent/force-leave/b.dc2", "200 ")
-		s.says(1, "GET", "/v1/catalog/datacenters", `["dc1"]`)
+		s.expectResponse(1, "GET", "/v1/catalog/datacenters", `["dc1","dc2"]`)
+		expectServfail(s)
+		s.expectResponse(1, "PUT", "/v1/agent/force-leave/b.dc2", "200 ")
+		s.expectResponse(1, "GET", "/v1/catalog/datacenters", `["dc1"]`)
 		s.kill(1)
 		s.boot(1)
-		s.says(1, "GET", "/v1/kv/a?dc=dc2", "No path to datacenter")
+		s.expectResponse(1, "GET", "/v1/kv/a?dc=dc2", "No path to datacenter")
 	})
-	inSites(t, "after an upgrade", func(s *sites) {
+	runMultiDC(t, "after an upgrade", func(s *multiDC) {
 		s.must(s.do(1, "POST", "/v1/query", `{"Name": "q", "Service": {"Service": "db", "Failover": {"Datacenters": ["dc2"]}}}`))
 		s.kill(1)
 		s.kill(2)
 		s.must(os.Remove(filepath.Join(s.dirs[1], fileBindings)))
 		s.boot(1)
-		s.says(1, "GET", "/v1/catalog/datacenters", "500 ")
-		servfail(s)
+		s.expectResponse(1, "GET", "/v1/catalog/datacenters", "500 ")
+		expectServfail(s)
 		if err := s.do(1, "DNS", "q.query.consul.", ""); err == nil || !strings.Contains(err.Error(), "SERVFAIL") {
 			s.t.Errorf("a query that fails over: %v, want SERVFAIL", err)
 		}
 		s.boot(2)
-		s.until(1, "GET", "/v1/kv/a?dc=dc2", "")
+		s.retry(1, "GET", "/v1/kv/a?dc=dc2", "")
 	})
 }
 
-func TestARenamedDatacenterNeedsNoAccept(t *testing.T) {
-	inSites(t, "dc5", func(s *sites) {
+func TestRenamedDatacenterNeedsNoAccept(t *testing.T) {
+	runMultiDC(t, "dc5", func(s *multiDC) {
 		s.kill(2)
-		s.args[2] = []string{"-bootstrap", toDC1, "-node=b", "-datacenter=dc5"}
+		s.args[2] = []string{"-bootstrap", joinDC1, "-node=b", "-datacenter=dc5"}
 		s.boot(2)
-		s.until(1, "GET", "/v1/kv/a?dc=dc5", "")
-		s.says(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
+		s.retry(1, "GET", "/v1/kv/a?dc=dc5", "")
+		s.expectResponse(1, "PUT", "/v1/kv/a?dc=dc2", "500 ")
 	})
 }

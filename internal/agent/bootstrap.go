@@ -15,8 +15,8 @@ import (
 
 // When a server that is in no cluster logs what it waits for.
 const (
-	waitingFirst = 5 * time.Second // after the start
-	waitingEvery = time.Minute     // from then on
+	waitLogDelay    = 5 * time.Second // after the start
+	waitLogInterval = time.Minute     // from then on
 )
 
 // bootstrapAfter is how long a server with -bootstrap-expect=1 waits for the
@@ -25,46 +25,46 @@ const (
 // time.
 const bootstrapAfter = 10 * time.Minute
 
-// recoverPage is what an operator must read if waiting does not help.
-const recoverPage = "docs/manual/recover.md, and 'praetor operator raft recover -h'"
+// recoveryDocs is what an operator must read if waiting does not help.
+const recoveryDocs = "docs/manual/recover.md, and 'praetor operator raft recover -h'"
 
 // reportWaiting logs what this server waits for while it is in no cluster, or
 // in one without a leader. It ends with ctx. Without it, a server that is alone
 // would be silent, and nobody would learn what was forgotten or lost.
 func (a *serverAgent) reportWaiting(ctx context.Context) {
-	began, leaderless := time.Now(), false
-	for wait := waitingFirst; ; wait = waitingEvery {
+	start, leaderless := time.Now(), false
+	for wait := waitLogDelay; ; wait = waitLogInterval {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
 			return
 		}
 		expect, members := a.cfg.Server.Expect, a.lan.Members()
-		if st := a.driver.server.Status(); len(st.Config.Voters) > 0 {
-			if (leaderless || st.Obstacle != "") && st.Leader == "" {
-				a.log.Warn("agent: " + cmp.Or(st.Obstacle, leaderlessText(st.Config, members)))
+		if st := a.driver.core.Status(); len(st.Config.Voters) > 0 {
+			if (leaderless || st.BlockedReason != "") && st.Leader == "" {
+				a.log.Warn("agent: " + cmp.Or(st.BlockedReason, leaderlessReason(st.Config, members)))
 			}
 			leaderless = st.Leader == ""
 			continue
 		}
-		if expect == 1 && time.Since(began) > bootstrapAfter && isAlone(a.id, members) {
+		if expect == 1 && time.Since(start) > bootstrapAfter && isAlone(a.id, members) {
 			a.log.Error("agent: nobody that this server is to join has answered, so it makes a new cluster, which is empty; if others have the data, stop this server, wipe its data directory and start it without -bootstrap-expect")
 			a.releaseBootstrap()
 			continue
 		}
-		a.log.Warn("agent: this server is in no cluster yet: " + waitingText(expect, a.id, members))
+		a.log.Warn("agent: this server is in no cluster yet: " + waitingReason(expect, a.id, members))
 	}
 }
 
-// leaderlessText says why a cluster has had no leader for a while.
-func leaderlessText(c raft.Configuration, members []swim.Member) string {
+// leaderlessReason says why a cluster has had no leader for a while.
+func leaderlessReason(c raft.Configuration, members []swim.Member) string {
 	reachable, needed := 0, len(c.Voters)/2+1
 	var wiped []string
 	for _, m := range members {
 		a := roster.AgentOf(m)
 		switch {
 		case m.State != swim.Alive || !c.IsVoter(raft.NodeID(m.ID)):
-		case a.SaysCluster && a.Cluster == 0:
+		case a.HasClusterTag && a.Cluster == 0:
 			wiped = append(wiped, m.Name)
 		default:
 			reachable++
@@ -78,9 +78,9 @@ func leaderlessText(c raft.Configuration, members []swim.Member) string {
 		text += "; these have lost their logs and cannot vote: " + strings.Join(wiped, ", ")
 	}
 	if len(c.Voters)-len(wiped) < needed {
-		return text + ". Put their raft directories back, or read " + recoverPage
+		return text + ". Put their raft directories back, or read " + recoveryDocs
 	}
-	return text + "; start the others again. If they are gone for good, read " + recoverPage
+	return text + "; start the others again. If they are gone for good, read " + recoveryDocs
 }
 
 // isAlone reports whether no other server is alive.
@@ -90,21 +90,21 @@ func isAlone(self string, members []swim.Member) bool {
 	})
 }
 
-// waitingText says what a server waits for that knows these members. expect is
+// waitingReason says what a server waits for that knows these members. expect is
 // the value of -bootstrap-expect, or 0 without that flag.
-func waitingText(expect int, self string, members []swim.Member) string {
-	servers, unlike := 0, 0
+func waitingReason(expect int, self string, members []swim.Member) string {
+	servers, mismatched := 0, 0
 	for _, m := range members {
 		tags := roster.AgentOf(m)
 		if m.State != swim.Alive || !tags.Server {
 			continue
 		}
 		if tags.Cluster != 0 && m.ID != self {
-			return fmt.Sprintf("the leader of %s's cluster is to take it in; if that lost most of its servers for good, read %s", m.Name, recoverPage)
+			return fmt.Sprintf("the leader of %s's cluster is to take it in; if that lost most of its servers for good, read %s", m.Name, recoveryDocs)
 		}
 		servers++
 		if tags.Expect != expect && tags.Expect != 0 {
-			unlike++
+			mismatched++
 		}
 	}
 	switch {
@@ -112,8 +112,8 @@ func waitingText(expect int, self string, members []swim.Member) string {
 		return "join one with -retry-join=ADDRESS, or make one with -bootstrap-expect=N"
 	case expect == 1:
 		return fmt.Sprintf("nobody that it is to join answers, and they may have the data of its cluster; start one of them, or this server with nobody to join if it is the first of all; %v after its start it makes a new cluster, which is empty", bootstrapAfter)
-	case unlike > 0:
-		return fmt.Sprintf("%d of the %d servers that it knows have another -bootstrap-expect than %d", unlike, servers, expect)
+	case mismatched > 0:
+		return fmt.Sprintf("%d of the %d servers that it knows have another -bootstrap-expect than %d", mismatched, servers, expect)
 	}
 	return fmt.Sprintf("it knows %d of the %d servers of -bootstrap-expect; start the others, and let them -retry-join each other", servers, expect)
 }

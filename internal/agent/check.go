@@ -28,19 +28,19 @@ func (a *Agent) prepare() (err error) {
 		return err
 	}
 	if a.data != nil && a.cfg.Server.Enabled {
-		if err = a.data.refuseConsulLog(); err != nil {
+		if err = a.data.rejectConsulLog(); err != nil {
 			return err
 		}
 	}
-	return cmp.Or(a.readGuarded(), a.readPeerSettings(), a.loadTokens(), a.checkPorts(), a.checkDNS(a.cfg.DNS), a.checkSockets())
+	return cmp.Or(a.loadACLInUse(), a.readPeerSettings(), a.loadTokens(), a.checkGossipKey(), a.checkDNS(a.cfg.DNS), a.checkSockets())
 }
 
 // checkSockets returns the errors of the unix sockets that show without listening.
 func (a *Agent) checkSockets() error {
 	for _, path := range a.cfg.Sockets.HTTP {
 		_, _, err := socketOwner(a.cfg.Sockets)
-		if info, failed := os.Lstat(path); failed == nil && info.Mode().Type() != fs.ModeSocket {
-			err = errNoSocket
+		if info, statErr := os.Lstat(path); statErr == nil && info.Mode().Type() != fs.ModeSocket {
+			err = errNotSocket
 		}
 		if err != nil {
 			return fmt.Errorf("listen for HTTP on unix://%s: %w", path, err)
@@ -54,7 +54,7 @@ func (a *Agent) checkSockets() error {
 // running with the same data directory. It does not open the Raft log.
 func Check(cfg *config.Config, log *slog.Logger) (err error) {
 	a := &Agent{cfg: cfg, log: log}
-	a.opts.fill()
+	a.opts.setDefaults()
 	if dir := cfg.Storage.Dir; !cfg.Storage.Memory && dir != config.UnknownDir {
 		switch a.data, err = inspectDataDir(dir); {
 		case errors.Is(err, fs.ErrPermission): // the agent may run as another user

@@ -17,20 +17,20 @@ type clientAgent struct {
 }
 
 func (a *clientAgent) serveRole(ctx context.Context, _ *listeners) {
-	a.goRun(func() { a.remote.Run(ctx, a.id) })
+	a.spawn(func() { a.remote.Run(ctx, a.id) })
 }
 
 func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners) error {
-	a.remote = transport.NewServers(ctx, a.dialer(a.trust.GreetLAN), a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
+	a.remote = transport.NewServers(ctx, a.dialer(a.trust.HandshakeLAN), a.cfg.Node.Datacenter, a.cfg.Raft.LeaderWait, a.log)
 	a.cluster = a.remote
-	if err := a.remote.Remember(a.data.file(transport.FileCluster)); err != nil {
+	if err := a.remote.PersistCluster(a.data.file(transport.FileCluster)); err != nil {
 		return err
 	}
 	g := a.gossipConfig()
 	g.Name, g.ID, g.Rand = a.cfg.Node.Name, a.id, a.opts.Rand.NewRand()
-	home, _ := a.remote.Servers()
-	g.Tags = a.clientTags(home)
-	a.remote.Recovered = func(home roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(home)) } // fails if the agent stops
+	cluster, _ := a.remote.Servers()
+	g.Tags = a.clientTags(cluster)
+	a.remote.Recovered = func(cluster roster.Identity) { _ = a.lan.SetTags(ctx, a.clientTags(cluster)) } // fails if the agent stops
 	core, err := swim.New(c.Now(), g)
 	if err != nil {
 		return err
@@ -42,10 +42,10 @@ func (a *clientAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 
 // clientTags returns the gossip tags of a client agent. After a recovery they include
 // its epoch, which keeps servers that return with the older history from serving.
-func (a *clientAgent) clientTags(home roster.Identity) map[string]string {
+func (a *clientAgent) clientTags(cluster roster.Identity) map[string]string {
 	tags := a.withTLSTag(roster.ClientTags(a.cfg.Node.Datacenter, a.opts.Version))
-	if home.Epoch != 0 {
-		home.SetTags(tags)
+	if cluster.Epoch != 0 {
+		cluster.SetTags(tags)
 	}
 	return tags
 }

@@ -16,9 +16,9 @@ const healthTimeout = time.Second
 // and alarms for Consul are built. They have Consul's names. Each server
 // reports them; only the leader knows the health of the servers.
 func (h agentAPI) clusterMetrics(m *api.Metrics) {
-	at := map[string]string{"datacenter": h.cfg.Node.Datacenter}
+	labels := map[string]string{"datacenter": h.cfg.Node.Datacenter}
 	gauge := func(name string, v int) {
-		m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: float64(v), Labels: at})
+		m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: float64(v), Labels: labels})
 	}
 	servers, clients := 0, 0
 	for _, member := range h.lan.Members() {
@@ -34,7 +34,7 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 	gauge("consul.members.clients", clients)
 
 	if h.server.driver.caughtUp() { // zeros would look like lost data
-		v := h.server.driver.server.View()
+		v := h.server.driver.core.View()
 		u := v.Catalog.Usage()
 		gauge("consul.state.nodes", u.Nodes)
 		gauge("consul.state.services", u.Services)
@@ -42,7 +42,7 @@ func (h agentAPI) clusterMetrics(m *api.Metrics) {
 		gauge("consul.state.kv_entries", v.KV.Len())
 	}
 
-	if !h.server.driver.server.Status().Leading {
+	if !h.server.driver.core.Status().Leading {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)

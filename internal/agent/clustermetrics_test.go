@@ -11,7 +11,7 @@ import (
 )
 
 // Dashboards and alarms for Consul look for these names.
-func TestMetricsTellOfTheCluster(t *testing.T) {
+func TestClusterMetrics(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -34,19 +34,19 @@ func TestMetricsTellOfTheCluster(t *testing.T) {
 	})
 }
 
-func TestProfilesAreServedIfTheyAreOn(t *testing.T) {
+func TestProfilesServedOnlyWhenEnabled(t *testing.T) {
 	api := http.NotFoundHandler()
-	for on, want := range map[bool]int{false: 404, true: 200} {
+	for enabled, want := range map[bool]int{false: 404, true: 200} {
 		for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/cmdline"} {
 			w := httptest.NewRecorder()
-			withProfiles(func() bool { return on }, (&Agent{cfg: new(config.Config)}).mayProfile, api).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
+			withProfiles(func() bool { return enabled }, (&Agent{cfg: new(config.Config)}).authorizeProfile, api).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
 			if w.Code != want {
-				t.Errorf("%s, on %v: %d, want %d", path, on, w.Code, want)
+				t.Errorf("%s, on %v: %d, want %d", path, enabled, w.Code, want)
 			}
 		}
 	}
 	w := httptest.NewRecorder()
-	withProfiles(func() bool { return true }, (&Agent{cfg: new(config.Config)}).mayProfile, api).ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
+	withProfiles(func() bool { return true }, (&Agent{cfg: new(config.Config)}).authorizeProfile, api).ServeHTTP(w, httptest.NewRequest("GET", "/v1/agent/self", nil))
 	if w.Code != 404 {
 		t.Errorf("another path does not reach the API: %d", w.Code)
 	}

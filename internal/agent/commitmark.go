@@ -83,7 +83,7 @@ func (a *serverAgent) storeMarks(ctx context.Context) {
 		case <-ticker.C:
 		case <-ctx.Done():
 		}
-		m := a.driver.server.Mark(a.driver.Now())
+		m := a.driver.core.Mark(a.driver.Now())
 		if m.Index <= stored.Index {
 			continue
 		}

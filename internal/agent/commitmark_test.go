@@ -11,7 +11,7 @@ import (
 
 var sampleMark = server.Mark{Cluster: 7, Position: raft.Position{Index: 9, Term: 2}, Age: time.Second}
 
-func TestAMarkAgesOnDiskAndIsIgnoredIfCorrupt(t *testing.T) {
+func TestMarkAgesOnDiskAndIsIgnoredIfCorrupt(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	b, want := encodeMark(sampleMark, now), sampleMark
 	want.Age += time.Hour

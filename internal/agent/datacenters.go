@@ -28,8 +28,8 @@ type datacenters struct {
 }
 
 func (a *serverAgent) newDatacenters(ctx context.Context) *datacenters {
-	d := transport.NewDatacenters(ctx, a.dialer(a.trust.GreetWAN), a.cfg.Node.Datacenter, a.id, a.cfg.Raft.LeaderWait, a.log)
-	d.Self = func() roster.Identity { return a.driver.server.Status().Identity }
+	d := transport.NewDatacenters(ctx, a.dialer(a.trust.HandshakeWAN), a.cfg.Node.Datacenter, a.id, a.cfg.Raft.LeaderWait, a.log)
+	d.Self = func() roster.Identity { return a.driver.core.Status().Identity }
 	return &datacenters{Datacenters: d, network: a.opts.Network, self: a.cfg.Node.Name + "." + a.cfg.Node.Datacenter}
 }
 
@@ -55,13 +55,13 @@ func (d *datacenters) nearest() (names []string, incomplete bool) {
 
 var _ api.Datacenters = (*datacenters)(nil)
 
-// changed is called on the pool's loop when its members have changed.
-func (d *datacenters) changed(ms []swim.Member) { d.Update(ms, d.pool.RTT) }
+// onMembersChanged is called on the pool's loop when its members have changed.
+func (d *datacenters) onMembersChanged(ms []swim.Member) { d.Update(ms, d.pool.RTT) }
 
 // Names implements api.Datacenters. It sorts them by the distances as they are now.
 func (d *datacenters) Names() []string {
 	if d.pool != nil {
-		_ = d.pool.Loop.Call(context.Background(), func(time.Duration) { d.changed(d.pool.Members()) }) // fails if the agent stops
+		_ = d.pool.Loop.Call(context.Background(), func(time.Duration) { d.onMembersChanged(d.pool.Members()) }) // fails if the agent stops
 	}
 	return d.Datacenters.Names()
 }
@@ -71,7 +71,7 @@ func (d *datacenters) Coordinates() []api.DatacenterCoordinates {
 	if d.pool == nil {
 		return nil
 	}
-	known, err := d.pool.Coordinates(context.Background())
+	coords, err := d.pool.Coordinates(context.Background())
 	if err != nil {
 		return nil // the agent is stopping
 	}
@@ -82,32 +82,32 @@ func (d *datacenters) Coordinates() []api.DatacenterCoordinates {
 	}
 	for _, m := range d.pool.Members() {
 		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, roster.AgentOf(m).Datacenter) })
-		if place, ok := known[m.Name]; ok && i >= 0 {
+		if coord, ok := coords[m.Name]; ok && i >= 0 {
 			node := strings.TrimSuffix(m.Name, "."+names[i])
-			all[i].Coordinates = append(all[i].Coordinates, api.Coordinate{Node: node, Coord: place})
+			all[i].Coordinates = append(all[i].Coordinates, api.Coordinate{Node: node, Coord: coord})
 		}
 	}
 	return all
 }
 
-// measure adds how the requests to other datacenters went. The first name is Consul's.
-func (d *datacenters) measure(m *api.Metrics) {
+// addMetrics adds how the requests to other datacenters went. The first name is Consul's.
+func (d *datacenters) addMetrics(m *api.Metrics) {
 	for _, t := range d.Traffic() {
-		to := map[string]string{"datacenter": t.Datacenter}
+		labels := map[string]string{"datacenter": t.Datacenter}
 		m.Counters = append(m.Counters,
-			api.Count("consul.rpc.cross-dc", t.Requests.Load(), to),
-			api.Count("consul.rpc.cross-dc.failed", t.Errors.Load(), to))
-		m.Samples = append(m.Samples, api.Times("consul.rpc.cross-dc.time", &t.Answers, to))
+			api.Count("consul.rpc.cross-dc", t.Requests.Load(), labels),
+			api.Count("consul.rpc.cross-dc.failed", t.Errors.Load(), labels))
+		m.Samples = append(m.Samples, api.Times("consul.rpc.cross-dc.time", &t.Latency, labels))
 	}
 }
 
-// requests returns the same figures for people to read.
-func (d *datacenters) requests() map[string]string {
+// requestStats returns the same figures for people to read.
+func (d *datacenters) requestStats() map[string]string {
 	all := map[string]string{}
 	for _, t := range d.Traffic() {
 		all[t.Datacenter+"_requests"] = fmt.Sprint(t.Requests.Load())
 		all[t.Datacenter+"_failed"] = fmt.Sprint(t.Errors.Load())
-		all[t.Datacenter+"_mean_time"] = t.Answers.Summary().Mean().Round(10 * time.Microsecond).String()
+		all[t.Datacenter+"_mean_time"] = t.Latency.Summary().Mean().Round(10 * time.Microsecond).String()
 	}
 	return all
 }

@@ -115,10 +115,10 @@ func (d *dataDir) hasLog() bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".wal") })
 }
 
-// refuseConsulLog returns an error if the directory belongs to a Consul server.
+// rejectConsulLog returns an error if the directory belongs to a Consul server.
 // This program cannot read Consul's log. It would start an empty log beside it,
 // as if all keys were lost.
-func (d *dataDir) refuseConsulLog() error {
+func (d *dataDir) rejectConsulLog() error {
 	if d.hasLog() {
 		return nil
 	}
@@ -130,7 +130,7 @@ func (d *dataDir) refuseConsulLog() error {
 	return nil
 }
 
-var uuidForm = regexp.MustCompile(`^[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}$`)
+var uuidPattern = regexp.MustCompile(`^[0-9a-f]{8}-([0-9a-f]{4}-){3}[0-9a-f]{12}$`)
 
 // nodeID returns this node's ID. It is the configured one, or else the one in
 // the data directory, or else a new one. The directory keeps it from then on. A
@@ -144,14 +144,14 @@ func (d *dataDir) nodeID(configured string, server bool, random entropy.Source) 
 		}
 		return id, nil
 	}
-	kept, err := os.ReadFile(d.file("node-id"))
+	stored, err := os.ReadFile(d.file("node-id"))
 	switch {
 	case err == nil && id == "":
-		if id = strings.TrimSpace(string(kept)); !uuidForm.MatchString(id) {
+		if id = strings.TrimSpace(string(stored)); !uuidPattern.MatchString(id) {
 			return "", fmt.Errorf("node ID: %s holds %q, which is not a UUID; restore the file (the other agents know the ID: praetor members -detailed), or wipe the data directory to become a new node", d.file("node-id"), id)
 		}
 		return id, nil
-	case err == nil && id == strings.TrimSpace(string(kept)):
+	case err == nil && id == strings.TrimSpace(string(stored)):
 		return id, nil
 	case server && d.hasLog():
 		return "", fmt.Errorf("node ID: the log in %s was written under another ID than %s says; restore that file (the other agents know the ID: praetor members -detailed), or wipe the data directory to become a new node", d.file("raft"), d.file("node-id"))

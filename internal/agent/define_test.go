@@ -13,7 +13,7 @@ import (
 
 // Several clients define the same service at once. The file must then hold the
 // same definition as the agent.
-func TestConcurrentDefinitionsOfOneServiceAgreeWithTheFile(t *testing.T) {
+func TestConcurrentServiceRegistrationsMatchFile(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestConcurrentDefinitionsOfOneServiceAgreeWithTheFile(t *testing.T) {
 }
 
 // The agent must warn of a service that cannot be found through DNS.
-func TestAServiceOverHTTPThatDNSCannotFindIsAWarning(t *testing.T) {
+func TestRegisteringInvalidDNSNameLogsWarning(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -54,15 +54,15 @@ func TestAServiceOverHTTPThatDNSCannotFindIsAWarning(t *testing.T) {
 		if err := a.services.RegisterService(t.Context(), api.ServiceDefinition{Name: name}, false); err != nil {
 			t.Fatal(err)
 		}
-		said := 0
+		warnings := 0
 		a.log.Warn("end of " + name)
 		for line := ""; !strings.Contains(line, "end of "+name); line = <-lines {
 			if strings.Contains(line, "cannot be found through DNS") || strings.Contains(line, "is no DNS label") {
-				said++
+				warnings++
 			}
 		}
-		if said != want {
-			t.Errorf("%d warnings of %q, want %d", said, name, want)
+		if warnings != want {
+			t.Errorf("%d warnings of %q, want %d", warnings, name, want)
 		}
 	}
 }

@@ -18,28 +18,28 @@ import (
 // further writes gather, and the next fsync makes them all durable.
 // raft.Config.MaxUncommittedBytes limits how much can gather.
 type disk struct {
-	diskServer
-	queue  *diskqueue.Queue
-	log    *wal.WAL
-	failed func(error) // called once, after which nothing more is written
-	meters *telemetry.ServerMetrics
-	space  diskSpace
+	diskCallbacks
+	queue     *diskqueue.Queue
+	log       *wal.WAL
+	onFailure func(error) // called once, after which nothing more is written
+	metrics   *telemetry.ServerMetrics
+	space     diskSpace
 
 	mu   sync.Mutex
 	jobs []diskqueue.Job
 	wake chan struct{}
 }
 
-// diskServer receives the results of the disk. The driver implements it.
-type diskServer interface {
+// diskCallbacks receives the results of the disk. The driver implements it.
+type diskCallbacks interface {
 	persisted(raft.WriteID) // called after every fsync
 	snapshotSaved(raft.SnapshotMeta, error) (first raft.Index)
 	snapshotData(r raft.SnapshotRead, data []byte, last bool, err error)
 	load(*server.LoadTask, io.ReadCloser)
 }
 
-func newDisk(l *wal.WAL, r diskSpace, m *telemetry.ServerMetrics, s diskServer, failed func(error)) *disk {
-	d := &disk{diskServer: s, log: l, failed: failed, meters: m, space: r, wake: make(chan struct{}, 1)}
+func newDisk(l *wal.WAL, space diskSpace, m *telemetry.ServerMetrics, callbacks diskCallbacks, failed func(error)) *disk {
+	d := &disk{diskCallbacks: callbacks, log: l, onFailure: failed, metrics: m, space: space, wake: make(chan struct{}, 1)}
 	d.queue = diskqueue.New(l, d)
 	return d
 }
@@ -74,7 +74,7 @@ func (d *disk) Read(r raft.SnapshotRead, data []byte, last bool, err error) {
 
 func (d *disk) Load(t *server.LoadTask, src io.ReadCloser, _ int64) { go d.load(t, src) }
 
-func (d *disk) take() []diskqueue.Job {
+func (d *disk) takeJobs() []diskqueue.Job {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	jobs := d.jobs
@@ -90,25 +90,25 @@ func (d *disk) run(stop <-chan struct{}) {
 		case <-stop:
 			return
 		}
-		if err := d.work(d.take()); err != nil {
-			d.failed(err)
+		if err := d.runBatch(d.takeJobs()); err != nil {
+			d.onFailure(err)
 			return
 		}
 	}
 }
 
-// work does the jobs, with a single fsync for all their writes.
-func (d *disk) work(jobs []diskqueue.Job) error {
-	begun := time.Now()
+// runBatch does the jobs, with a single fsync for all their writes.
+func (d *disk) runBatch(jobs []diskqueue.Job) error {
+	start := time.Now()
 	batch, err := d.queue.Run(jobs) // appends each write to the log
 	if err != nil || batch.Last == 0 {
 		return err
 	}
-	d.meters.Entries.Add(uint64(batch.Entries))
+	d.metrics.Entries.Add(uint64(batch.Entries))
 	if err := d.log.Sync(); err != nil {
 		return err
 	}
-	d.meters.Logged.Since(begun)
+	d.metrics.AppendTime.Since(start)
 	d.persisted(batch.Last)
 	return nil
 }
@@ -121,7 +121,7 @@ type memoryDisk struct {
 	snapshot *bytes.Buffer // the last complete snapshot, until it is loaded
 }
 
-func (m *memoryDisk) carryOut(now time.Duration, s *server.Server, e *server.Effects) {
+func (m *memoryDisk) applyEffects(now time.Duration, s *server.Server, e *server.Effects) {
 	for _, p := range e.SnapshotParts {
 		if p.Offset == 0 {
 			m.incoming = new(bytes.Buffer)

@@ -16,19 +16,19 @@ import (
 	"praetor/raft/wal"
 )
 
-// ownDisk is a disk whose log has one entry. The test carries out its jobs one
+// testDisk is a disk whose log has one entry. The test carries out its jobs one
 // by one.
-type ownDisk struct {
+type testDisk struct {
 	*disk
 	t    *testing.T
 	free *uint64 // bytes
 	dir  string
 }
 
-func newOwnDisk(t *testing.T) ownDisk {
-	own := ownDisk{t: t, free: new(uint64), dir: t.TempDir()}
-	*own.free = 1 << 40
-	dir, err := wal.OSDisk(own.dir)
+func newTestDisk(t *testing.T) testDisk {
+	d := testDisk{t: t, free: new(uint64), dir: t.TempDir()}
+	*d.free = 1 << 40
+	dir, err := wal.OSDisk(d.dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,64 +38,64 @@ func newOwnDisk(t *testing.T) ownDisk {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { log.Close() })
-	r := diskSpace{slog.New(slog.DiscardHandler), func() (uint64, bool) { return *own.free, true }}
-	own.disk = newDisk(log, r, new(telemetry.ServerMetrics), keepsFrom{}, nil)
-	return own
+	space := diskSpace{slog.New(slog.DiscardHandler), func() (uint64, bool) { return *d.free, true }}
+	d.disk = newDisk(log, space, new(telemetry.ServerMetrics), fakeCallbacks{}, nil)
+	return d
 }
 
-// keepsFrom is a server that needs its log from an index on.
-type keepsFrom struct {
-	diskServer
+// fakeCallbacks is a server that needs its log from an index on.
+type fakeCallbacks struct {
+	diskCallbacks
 	first raft.Index
 }
 
-func (keepsFrom) persisted(raft.WriteID)                              {}
-func (k keepsFrom) snapshotSaved(raft.SnapshotMeta, error) raft.Index { return k.first }
+func (fakeCallbacks) persisted(raft.WriteID)                              {}
+func (k fakeCallbacks) snapshotSaved(raft.SnapshotMeta, error) raft.Index { return k.first }
 
-// next waits for jobs and carries them out.
-func (d ownDisk) next() {
+// step waits for jobs and carries them out.
+func (d testDisk) step() {
 	d.t.Helper()
 	<-d.wake
-	if err := d.work(d.take()); err != nil {
+	if err := d.runBatch(d.takeJobs()); err != nil {
 		d.t.Fatal(err)
 	}
 }
 
 // append adds an entry to the log.
-func (d ownDisk) append(i raft.Index) {
+func (d testDisk) append(i raft.Index) {
 	d.t.Helper()
 	d.Enqueue(diskqueue.Job{Write: &raft.Write{ID: raft.WriteID(i), Entries: []raft.Entry{{Index: i, Term: 1, Kind: raft.EntryNoop}}}})
-	d.next()
+	d.step()
 }
 
 // save takes a snapshot at an index. The log must then keep the entries from
 // first on.
-func (d ownDisk) save(at, first raft.Index) raft.SnapshotMeta {
+func (d testDisk) save(index, first raft.Index) raft.SnapshotMeta {
 	d.t.Helper()
-	meta := raft.SnapshotMeta{Index: at, Term: 1, Config: raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}}}
-	d.diskServer = keepsFrom{first: first}
+	meta := raft.SnapshotMeta{Index: index, Term: 1, Config: raft.Configuration{Voters: []raft.Peer{{ID: "n1"}}}}
+	d.diskCallbacks = fakeCallbacks{first: first}
 	d.queue.Submit(&server.Effects{Snapshot: &server.SnapshotTask{
-		Meta: meta, View: &state.View{Index: uint64(at), Term: 1, KV: kv.New(), Catalog: catalog.New()},
+		Meta: meta, View: &state.View{Index: uint64(index), Term: 1, KV: kv.New(), Catalog: catalog.New()},
 	}})
-	d.next() // there is room for it
-	d.next() // it is the log's
-	d.next() // and the log is compacted
+	d.step() // there is room for it
+	d.step() // it is the log's
+	d.step() // and the log is compacted
 	return meta
 }
 
 // While the server writes its own snapshot, the core may take over a newer one
 // from the leader. The core then forgets its log up to there, before that
 // snapshot is on disk.
-func TestTheLogIsCompactedOnlyUpToItsSnapshot(t *testing.T) {
-	d := newOwnDisk(t)
+func TestLogIsCompactedOnlyUpToSavedSnapshot(t *testing.T) {
+	d := newTestDisk(t)
 	d.append(1)
 	d.save(1, 201)
 }
 
 // When there is little room, the older snapshot must be removed before the next
 // is written, not after it. A snapshot that cannot fit must not be begun.
-func TestASnapshotIsWrittenOnlyIfItFits(t *testing.T) {
-	d := newOwnDisk(t)
+func TestSnapshotIsWrittenOnlyIfItFits(t *testing.T) {
+	d := newTestDisk(t)
 	snapshots := func() int {
 		files, _ := filepath.Glob(filepath.Join(d.dir, "*.snap"))
 		return len(files)

@@ -28,7 +28,7 @@ const logReserve = 128 << 20
 // makeRoom makes room for another snapshot of the size of the last one. It
 // returns diskqueue.ErrNoRoom if that is not possible. Only the goroutine that
 // writes the log may call it.
-func (r diskSpace) makeRoom(w *wal.WAL) error {
+func (s diskSpace) makeRoom(w *wal.WAL) error {
 	_, last, err := w.OpenSnapshot()
 	if errors.Is(err, wal.ErrNoSnapshot) {
 		return nil
@@ -37,7 +37,7 @@ func (r diskSpace) makeRoom(w *wal.WAL) error {
 	}
 	size := uint64(last.Size())
 	last.Close()
-	free, known := r.free()
+	free, known := s.free()
 	if !known {
 		return nil
 	}
@@ -46,13 +46,13 @@ func (r diskSpace) makeRoom(w *wal.WAL) error {
 		if err := w.RemoveOlderSnapshot(); err != nil {
 			return err
 		}
-		free, _ = r.free()
+		free, _ = s.free()
 	}
 	if free < need {
 		return fmt.Errorf("%w: %d MB are free, and a snapshot needs about %d MB", diskqueue.ErrNoRoom, free>>20, need>>20+1)
 	}
 	if free < 3*size+logReserve {
-		r.log.Warn("log: the disk becomes full; give it more room before the log finds none and the server stops", "free_mb", free>>20, "snapshot_mb", size>>20)
+		s.log.Warn("log: the disk becomes full; give it more room before the log finds none and the server stops", "free_mb", free>>20, "snapshot_mb", size>>20)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func (a *Agent) dnsConfig(from config.DNS) dns.Config {
 		Refresh: seconds(from.SOA.Refresh), Retry: seconds(from.SOA.Retry),
 		Expire: seconds(from.SOA.Expire), MinTTL: seconds(from.SOA.MinTTL),
 	}
-	c.Instances = dns.Instances{OnlyPassing: from.OnlyPassing, NodeMetaTXT: from.NodeMetaTXT, MostAddresses: from.MostAddresses,
+	c.Instances = dns.Instances{OnlyPassing: from.OnlyPassing, NodeMetaTXT: from.NodeMetaTXT, MostAddresses: from.MaxAddresses,
 		TranslateWAN: a.cfg.Addresses.TranslateWAN}
 	c.UDP = dns.UDPLimits{AnswerLimit: from.UDPLimit, Truncate: from.Truncate, OfferTCP: from.OfferTCP}
 	if from.UDPLimit == 0 {
@@ -42,7 +42,7 @@ func (a *Agent) dnsConfig(from config.DNS) dns.Config {
 // newDNS creates one DNS server for each address. The servers share nothing.
 func (a *Agent) newDNS(count int) error {
 	limits := dns.DefaultLimits()
-	limits.Connections = limit.SystemFiles().Dns(count, limits.Connections)
+	limits.Connections = limit.SystemFiles().DNS(count, limits.Connections)
 	for range count {
 		s, err := dns.NewServer(a.dnsConfig(a.cfg.DNS), dnsWithToken{a.lookups, a.tokens}, limits, a.opts.Rand.NewRand(), a.log)
 		if err != nil {
@@ -72,7 +72,7 @@ func (a *Agent) serveDNS(ls *listeners) {
 
 // lookupConfig says how DNS reads the catalogs.
 func (a *Agent) lookupConfig() lookup.Config {
-	from := a.current().DNS
+	from := a.currentConfig().DNS
 	c := lookup.Config{Datacenter: a.cfg.Node.Datacenter, Cache: from.UseCache, MaxAge: from.CacheMaxAge}
 	if from.AllowStale {
 		c.MaxStale = from.MaxStale
@@ -80,23 +80,23 @@ func (a *Agent) lookupConfig() lookup.Config {
 	return c
 }
 
-// elsewhere returns how a prepared query on this server reaches other datacenters.
-func (a *serverAgent) elsewhere(ctx context.Context) catalog.Elsewhere {
-	names, incomplete := a.others.nearest()
+// failoverTargets returns how a prepared query on this server reaches other datacenters.
+func (a *serverAgent) failoverTargets(ctx context.Context) catalog.Elsewhere {
+	names, incomplete := a.datacenters.nearest()
 	e := a.lookups.Elsewhere(ctx, names)
 	e.Incomplete = incomplete
 	return e
 }
 
-// distanceEvery is how often a server sorts the other datacenters by distance for the
+// distanceInterval is how often a server sorts the other datacenters by distance for the
 // queries that fail over. Distances change while nobody joins or leaves.
-const distanceEvery = time.Minute
+const distanceInterval = time.Minute
 
-func (a *serverAgent) followDistances(ctx context.Context) {
+func (a *serverAgent) refreshDistances(ctx context.Context) {
 	for ctx.Err() == nil {
-		a.others.Names()
+		a.datacenters.Names()
 		select {
-		case <-time.After(distanceEvery):
+		case <-time.After(distanceInterval):
 		case <-ctx.Done():
 		}
 	}

@@ -18,9 +18,9 @@ import (
 )
 
 // Package dns must get the settings in the agent's configuration.
-func TestDNSUsesTheConfiguration(t *testing.T) {
+func TestDNSConfig(t *testing.T) {
 	a := &Agent{opts: Options{Network: network.System}, cfg: &config.Config{DNS: config.DNS{
-		OnlyPassing: true, UDPLimit: 5, Truncate: true, OfferTCP: true, MostAddresses: 2, NodeMetaTXT: true,
+		OnlyPassing: true, UDPLimit: 5, Truncate: true, OfferTCP: true, MaxAddresses: 2, NodeMetaTXT: true,
 	}}}
 	got := a.dnsConfig(a.cfg.DNS)
 	if diff := cmp.Diff(dns.UDPLimits{AnswerLimit: 5, Truncate: true, OfferTCP: true}, got.UDP); diff != "" {
@@ -38,13 +38,13 @@ func TestDNSUsesTheConfiguration(t *testing.T) {
 // Programs in Go find the instances of a service with the resolver of the
 // standard library. If it can use TCP, it must find all of them. If not, as with
 // a container that publishes its port for UDP only, it must find some.
-func TestAResolverFindsInstancesWithAndWithoutTCP(t *testing.T) {
+func TestGoResolverFindsInstancesWithAndWithoutTCP(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	withTCP, udpOnly := resolver(a, true), resolver(a, false)
+	withTCP, udpOnly := newResolver(a, true), newResolver(a, false)
 	for _, count := range []int{3, 50, 130} {
 		name := fmt.Sprint("web", count)
 		for i := range count {
@@ -75,9 +75,9 @@ func TestAResolverFindsInstancesWithAndWithoutTCP(t *testing.T) {
 	}
 }
 
-// resolver returns a resolver that asks the agent. One without TCP has another
+// newResolver returns a resolver that asks the agent. One without TCP has another
 // address, as if it were on another machine.
-func resolver(a *Agent, tcp bool) *net.Resolver {
+func newResolver(a *Agent, tcp bool) *net.Resolver {
 	server := a.dns[0].Addr()
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		if tcp {

@@ -21,47 +21,47 @@ import (
 // simulator does the same in a simulated world.
 type driver struct {
 	*loop.Loop
-	server          *server.Server
-	lan             *gossip.Pool
-	links           *transport.Links
-	disk            *disk // nil if everything is kept in memory
-	memory          memoryDisk
-	loading         chan struct{} // a semaphore, held while a saved state is read
-	log             *slog.Logger
-	meters          *telemetry.ServerMetrics
-	standstillCheck standstill
+	core    *server.Server
+	lan     *gossip.Pool
+	links   *transport.Links
+	disk    *disk // nil if everything is kept in memory
+	memory  memoryDisk
+	loading chan struct{} // a semaphore, held while a saved state is read
+	log     *slog.Logger
+	metrics *telemetry.ServerMetrics
+	suspend suspendDetector
 
 	fail      func(error)                  // called with the reason if the server cannot go on
 	recovered func(server.RecoveryOutcome) // called once if the server was asked to recover
 
 	// Requests that wait for an answer. Only the loop uses these fields.
-	nextID    server.RequestID
-	waiting   map[server.RequestID]chan server.Answer
-	resigning []chan struct{} // calls of resign that wait
+	nextID          server.RequestID
+	pending         map[server.RequestID]chan server.Response
+	shutdownWaiters []chan struct{} // calls of resign that wait
 }
 
 func newDriver(s *server.Server, lan *gossip.Pool, fail func(error), log *slog.Logger) *driver {
 	d := &driver{
-		Loop: lan.Loop, server: s, lan: lan, fail: fail, log: log,
-		waiting: map[server.RequestID]chan server.Answer{},
+		Loop: lan.Loop, core: s, lan: lan, fail: fail, log: log,
+		pending: map[server.RequestID]chan server.Response{},
 		loading: make(chan struct{}, 1),
-		meters:  new(telemetry.ServerMetrics),
+		metrics: new(telemetry.ServerMetrics),
 	}
-	d.Tick, d.Deadline, d.Settle = s.Tick, s.Deadline, d.carryOut
-	d.standstillCheck.note(d.Both())
+	d.Tick, d.Deadline, d.Flush = s.Tick, s.Deadline, d.applyEffects
+	d.suspend.reset(d.WallAndMonotonic())
 	return d
 }
 
-// carryOut does what the core asks for. It never waits.
-func (d *driver) carryOut(now time.Duration) {
+// applyEffects does what the core asks for. It never waits.
+func (d *driver) applyEffects(now time.Duration) {
 	for {
-		e := d.effects(now)
-		d.meters.Note(d.server.Status())
+		e := d.takeEffects(now)
+		d.metrics.RecordStatus(d.core.Status())
 		for _, m := range e.Peers {
 			d.links.Send(m)
 		}
-		d.lan.CarryOut(e.Effects)
-		d.answer(e)
+		d.lan.ApplyEffects(e.Effects)
+		d.deliverResponses(e)
 		if e.Fatal != nil {
 			d.fail(e.Fatal)
 		}
@@ -75,45 +75,45 @@ func (d *driver) carryOut(now time.Duration) {
 			d.disk.queue.Submit(&e)
 			return
 		}
-		d.memory.carryOut(now, d.server, &e)
+		d.memory.applyEffects(now, d.core, &e)
 		for _, t := range e.Loads {
 			go d.load(t, io.NopCloser(t.Source))
 		}
 		if len(e.Writes) == 0 {
 			return
 		}
-		d.server.Persisted(now, e.Writes[len(e.Writes)-1].ID) // this may have further effects
+		d.core.Persisted(now, e.Writes[len(e.Writes)-1].ID) // this may have further effects
 	}
 }
 
-// answer passes each answer to the request that waits for it.
-func (d *driver) answer(e server.Effects) {
-	for _, a := range e.Answers {
-		if c, ok := d.waiting[a.ID]; ok {
-			delete(d.waiting, a.ID)
-			c <- a // does not block: the channel has room for one answer
+// deliverResponses passes each answer to the request that waits for it.
+func (d *driver) deliverResponses(e server.Effects) {
+	for _, resp := range e.Responses {
+		if c, ok := d.pending[resp.ID]; ok {
+			delete(d.pending, resp.ID)
+			c <- resp // does not block: the channel has room for one answer
 		}
 	}
-	if e.Resigned {
-		for _, c := range d.resigning {
+	if e.ReadyToStop {
+		for _, c := range d.shutdownWaiters {
 			close(c)
 		}
-		d.resigning = nil
+		d.shutdownWaiters = nil
 	}
 }
 
 // receive passes a message from another server to the core. It waits while the
 // loop is busy, which slows down the sender.
 func (d *driver) receive(ctx context.Context, from raft.NodeID, b server.PeerBody) error {
-	return d.Post(ctx, func(now time.Duration) { d.server.ReceivePeer(now, from, b) })
+	return d.Post(ctx, func(now time.Duration) { d.core.ReceivePeer(now, from, b) })
 }
 
 func (d *driver) persisted(id raft.WriteID) {
-	d.Post(context.Background(), func(now time.Duration) { d.server.Persisted(now, id) })
+	d.Post(context.Background(), func(now time.Duration) { d.core.Persisted(now, id) })
 }
 
 func (d *driver) snapshotSaved(meta raft.SnapshotMeta, err error) (first raft.Index) {
-	d.Call(context.Background(), func(now time.Duration) { first = d.server.SnapshotSaved(now, meta, err) })
+	d.Call(context.Background(), func(now time.Duration) { first = d.core.SnapshotSaved(now, meta, err) })
 	return first
 }
 
@@ -126,54 +126,54 @@ func (d *driver) load(t *server.LoadTask, src io.ReadCloser) {
 	defer func() { <-d.loading }()
 	v, err := t.Load(src)
 	var replaced *state.View
-	d.Call(context.Background(), func(now time.Duration) { replaced = d.server.Loaded(now, t, v, err) })
+	d.Call(context.Background(), func(now time.Duration) { replaced = d.core.Loaded(now, t, v, err) })
 	if replaced != nil {
-		replaced.Abandon()
+		replaced.WakeAll()
 	}
 }
 
 func (d *driver) snapshotData(r raft.SnapshotRead, b []byte, last bool, err error) {
-	d.Post(context.Background(), func(now time.Duration) { d.server.SnapshotData(now, r, b, last, err) })
+	d.Post(context.Background(), func(now time.Duration) { d.core.SnapshotData(now, r, b, last, err) })
 }
 
 // request makes a request to the core and waits for its Answer.
-func (d *driver) request(ctx context.Context, ask func(now time.Duration, id server.RequestID)) (server.Answer, error) {
+func (d *driver) request(ctx context.Context, submit func(now time.Duration, id server.RequestID)) (server.Response, error) {
 	if transport.Leaderless(ctx) {
-		return server.Answer{}, state.ErrNoLeader
+		return server.Response{}, state.ErrNoLeader
 	}
-	c := make(chan server.Answer, 1)
+	c := make(chan server.Response, 1)
 	err := d.Post(ctx, func(now time.Duration) {
 		d.nextID++
-		d.waiting[d.nextID] = c
-		ask(now, d.nextID)
+		d.pending[d.nextID] = c
+		submit(now, d.nextID)
 	})
 	if err != nil {
-		return server.Answer{}, err
+		return server.Response{}, err
 	}
 	select {
-	case a := <-c:
-		return a, a.Err
+	case resp := <-c:
+		return resp, resp.Err
 	case <-ctx.Done():
-		return server.Answer{}, context.Cause(ctx) // the answer still arrives in c, and nobody reads it
+		return server.Response{}, context.Cause(ctx) // the answer still arrives in c, and nobody reads it
 	case <-d.Done:
-		return server.Answer{}, loop.ErrStopped
+		return server.Response{}, loop.ErrStopped
 	}
 }
 
-// withdraw asks the leader to remove this server from the cluster. The error
+// leaveCluster asks the leader to remove this server from the cluster. The error
 // says why that is not possible.
-func (d *driver) withdraw(ctx context.Context, patience time.Duration) error {
-	a, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.server.Withdraw(now, id, patience) })
-	return services.ResultError(a.Result, err)
+func (d *driver) leaveCluster(ctx context.Context, timeout time.Duration) error {
+	resp, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.core.LeaveCluster(now, id, timeout) })
+	return services.ResultError(resp.Result, err)
 }
 
-// resign lets another server become leader. It waits until that has happened,
+// prepareShutdown lets another server become leader. It waits until that has happened,
 // until the core gives up, or until ctx ends.
-func (d *driver) resign(ctx context.Context) {
+func (d *driver) prepareShutdown(ctx context.Context) {
 	c := make(chan struct{})
 	err := d.Post(ctx, func(now time.Duration) {
-		d.resigning = append(d.resigning, c)
-		d.server.Resign(now)
+		d.shutdownWaiters = append(d.shutdownWaiters, c)
+		d.core.PrepareShutdown(now)
 	})
 	if err != nil {
 		return
@@ -186,4 +186,4 @@ func (d *driver) resign(ctx context.Context) {
 }
 
 // catalog returns the newest catalog that this server has applied.
-func (d *driver) catalog() *catalog.State { return d.server.View().Catalog }
+func (d *driver) catalog() *catalog.State { return d.core.View().Catalog }

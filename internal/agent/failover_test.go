@@ -27,8 +27,8 @@ import (
 	"praetor/internal/lib/network/memnet"
 )
 
-// failoverBound is the time from a fault to the first request that succeeds.
-const failoverBound = 2 * time.Second
+// failoverLimit is the time from a fault to the first request that succeeds.
+const failoverLimit = 2 * time.Second
 
 // memCluster is whole agents on an in-memory network, in virtual time. Agent n has
 // the address 127.0.0.n. Agents 1 to 3 are the servers of dc1.
@@ -49,8 +49,8 @@ const (
 
 func memAddr(n int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 0, byte(n)}) }
 
-// inMemCluster runs f once for each of a few seeds. Even seeds use TLS.
-func inMemCluster(t *testing.T, name string, f func(c *memCluster)) {
+// runMemCluster runs f once for each of a few seeds. Even seeds use TLS.
+func runMemCluster(t *testing.T, name string, f func(c *memCluster)) {
 	testdepth.SkipIfShort(t, "runs a cluster of whole agents")
 	for seed := 1; seed <= 2; seed++ {
 		// Below full depth, each case runs with one seed, chosen by its name.
@@ -68,7 +68,7 @@ func inMemCluster(t *testing.T, name string, f func(c *memCluster)) {
 				for n := 1; n <= 3; n++ {
 					c.start(n, "-server", "-bootstrap-expect=3", "-retry-join=127.0.0.1")
 				}
-				c.until(1, "PUT", "/v1/kv/a", "0")
+				c.retry(1, "PUT", "/v1/kv/a", "0")
 				time.Sleep(20 * time.Second) // the first election is no longer recent
 				f(c)
 			})
@@ -86,10 +86,10 @@ func (c *memCluster) must(err error) {
 func (c *memCluster) useTLS() {
 	ca, err := pki.NewCA(pki.Request{Name: "ca", Lifetime: time.Hour})
 	c.must(err)
-	own, err := pki.Issue(ca, pki.Request{Name: "server.dc1.consul", DNS: []string{"server.dc2.consul"}, Lifetime: time.Hour})
+	leaf, err := pki.Issue(ca, pki.Request{Name: "server.dc1.consul", DNS: []string{"server.dc2.consul"}, Lifetime: time.Hour})
 	c.must(err)
 	dir := c.t.TempDir()
-	for name, pair := range map[string]*tls.Certificate{"ca": ca, "own": own} {
+	for name, pair := range map[string]*tls.Certificate{"ca": ca, "own": leaf} {
 		cert, key, err := pki.Encode(pair)
 		c.must(err)
 		c.must(os.WriteFile(filepath.Join(dir, name+".pem"), cert, 0o600))
@@ -135,17 +135,17 @@ func (c *memCluster) startVia(n, server int) {
 		c.start(n, "-server", "-bootstrap", "-datacenter=dc2", "-retry-join-wan=127.0.0.1")
 	}
 	time.Sleep(10 * time.Second)
-	c.until(n, "PUT", "/v1/kv/a?dc=dc1", "0")
-	c.until(n, "PUT", "/v1/txn?dc=dc1", memTxn)
+	c.retry(n, "PUT", "/v1/kv/a?dc=dc1", "0")
+	c.retry(n, "PUT", "/v1/txn?dc=dc1", memTxn)
 	time.Sleep(3 * time.Second)
 }
 
 const memTxn = `[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
 
-// roles returns the leader and a follower.
-func (c *memCluster) roles() (leader, follower int) {
+// leaderAndFollower returns the leader and a follower.
+func (c *memCluster) leaderAndFollower() (leader, follower int) {
 	for n := 1; n <= 3; n++ {
-		if c.agents[n].server.driver.server.Status().Leading {
+		if c.agents[n].server.driver.core.Status().Leading {
 			return n, n%3 + 1
 		}
 	}
@@ -196,8 +196,8 @@ func (c *memCluster) do(n int, method, target, body string) error {
 	return err
 }
 
-// until repeats a request until it succeeds. It returns how long that took.
-func (c *memCluster) until(n int, method, target, body string) (took time.Duration, errs []error) {
+// retry repeats a request until it succeeds. It returns how long that took.
+func (c *memCluster) retry(n int, method, target, body string) (elapsed time.Duration, errs []error) {
 	for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(10 * time.Millisecond) {
 		err := c.do(n, method, target, body)
 		if err == nil {
@@ -209,13 +209,13 @@ func (c *memCluster) until(n int, method, target, body string) (took time.Durati
 	return 0, nil
 }
 
-// within checks that a request succeeds in time, after at most maxErrors errors.
-func (c *memCluster) within(bound time.Duration, maxErrors, n int, method, target, body string) {
+// expectSuccessWithin checks that a request succeeds in time, after at most maxErrors errors.
+func (c *memCluster) expectSuccessWithin(limit time.Duration, maxErrors, n int, method, target, body string) {
 	c.t.Helper()
-	took, errs := c.until(n, method, target, body)
-	c.t.Logf("took %v", took.Round(time.Millisecond))
-	if took >= bound || len(errs) > maxErrors {
-		c.t.Errorf("%s %s succeeded after %v, want less than %v; errors: %v", method, target, took, bound, errs)
+	elapsed, errs := c.retry(n, method, target, body)
+	c.t.Logf("took %v", elapsed.Round(time.Millisecond))
+	if elapsed >= limit || len(errs) > maxErrors {
+		c.t.Errorf("%s %s succeeded after %v, want less than %v; errors: %v", method, target, elapsed, limit, errs)
 	}
 }
 
@@ -249,8 +249,8 @@ func TestFailoverAfterLeaderFault(t *testing.T) {
 				if !testdepth.Full() && (i+j)%len(requests) != k {
 					continue
 				}
-				inMemCluster(t, name+"/"+path+"/"+r.name, func(c *memCluster) {
-					leader, via := c.roles()
+				runMemCluster(t, name+"/"+path+"/"+r.name, func(c *memCluster) {
+					leader, via := c.leaderAndFollower()
 					switch follower := via; path {
 					case "client-leader":
 						via = memClient
@@ -263,7 +263,7 @@ func TestFailoverAfterLeaderFault(t *testing.T) {
 						c.startVia(via, leader)
 					}
 					fault(c, leader)
-					c.within(failoverBound, r.maxErrors, via, r.method, r.target, r.body)
+					c.expectSuccessWithin(failoverLimit, r.maxErrors, via, r.method, r.target, r.body)
 				})
 			}
 		}
@@ -272,8 +272,8 @@ func TestFailoverAfterLeaderFault(t *testing.T) {
 
 func TestFailoverMovesBlockingQuery(t *testing.T) {
 	for name, fault := range leaderFaults {
-		inMemCluster(t, name, func(c *memCluster) {
-			leader, follower := c.roles()
+		runMemCluster(t, name, func(c *memCluster) {
+			leader, follower := c.leaderAndFollower()
 			c.startVia(memClient, leader)
 			index := c.agents[leader].server.driver.View().Index
 			time.AfterFunc(5*time.Second, func() {
@@ -281,7 +281,7 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 				time.Sleep(time.Second)
 				_ = c.do(follower, "PUT", "/v1/kv/a", "changed") // if this fails, the query times out
 			})
-			c.within((5+4)*time.Second, 0, memClient, "GET", fmt.Sprintf("/v1/kv/a?index=%d&wait=30s", index), "")
+			c.expectSuccessWithin((5+4)*time.Second, 0, memClient, "GET", fmt.Sprintf("/v1/kv/a?index=%d&wait=30s", index), "")
 		})
 	}
 }
@@ -290,12 +290,12 @@ func TestFailoverMovesBlockingQuery(t *testing.T) {
 func TestFailoverSkipsServerWithoutLeader(t *testing.T) {
 	for name, via := range map[string]int{"client": memClient, "dc2": memRemote} {
 		for target, body := range map[string]string{"kv/a": "1", "txn": memTxn} {
-			inMemCluster(t, name+"/"+target, func(c *memCluster) {
-				_, follower := c.roles()
+			runMemCluster(t, name+"/"+target, func(c *memCluster) {
+				_, follower := c.leaderAndFollower()
 				c.startVia(via, follower)
 				c.partition(follower, 1, 2, 3)
 				time.Sleep(time.Second)
-				c.within(time.Second, 0, via, "PUT", "/v1/"+target+"?dc=dc1", body)
+				c.expectSuccessWithin(time.Second, 0, via, "PUT", "/v1/"+target+"?dc=dc1", body)
 			})
 		}
 	}
@@ -303,14 +303,14 @@ func TestFailoverSkipsServerWithoutLeader(t *testing.T) {
 
 // A prepared query gives up on another datacenter before a dial times out.
 func TestFailoverQuerySkipsFirewalledServer(t *testing.T) {
-	inMemCluster(t, "dc2", func(c *memCluster) {
-		_, follower := c.roles()
+	runMemCluster(t, "dc2", func(c *memCluster) {
+		_, follower := c.leaderAndFollower()
 		c.startVia(memRemote, follower)
-		c.until(1, "PUT", "/v1/catalog/register", `{"Node":"db1","Address":"10.2.0.5","Service":{"Service":"db"}}`)
-		c.until(memRemote, "POST", "/v1/query", `{"Name":"db","Service":{"Service":"db","Failover":{"Datacenters":["dc1"]}}}`)
+		c.retry(1, "PUT", "/v1/catalog/register", `{"Node":"db1","Address":"10.2.0.5","Service":{"Service":"db"}}`)
+		c.retry(memRemote, "POST", "/v1/query", `{"Name":"db","Service":{"Service":"db","Failover":{"Datacenters":["dc1"]}}}`)
 		c.net.Add(memnet.Rule{From: memAddr(memRemote), To: memAddr(follower), Port: 8300, Loss: 1})
 		time.Sleep(15 * time.Second)
-		c.within(failoverBound, 0, memRemote, "DNS", "db.query.consul.", "")
+		c.expectSuccessWithin(failoverLimit, 0, memRemote, "DNS", "db.query.consul.", "")
 	})
 }
 
@@ -326,8 +326,8 @@ func TestFailoverToleratesSlowServer(t *testing.T) {
 			time.AfterFunc(3*time.Second, c.net.Add(memnet.Rule{From: memAddr(n), Delay: 3 * time.Second}))
 		},
 	} {
-		inMemCluster(t, name, func(c *memCluster) {
-			_, follower := c.roles()
+		runMemCluster(t, name, func(c *memCluster) {
+			_, follower := c.leaderAndFollower()
 			c.startVia(memClient, follower)
 			slow(c, follower)
 			for range 5 {
@@ -341,17 +341,17 @@ func TestFailoverToleratesSlowServer(t *testing.T) {
 
 // A silent follower may only be paused, so a write waits longer for it.
 func TestFailoverAfterFollowerFault(t *testing.T) {
-	inMemCluster(t, "power failure", func(c *memCluster) {
-		_, follower := c.roles()
+	runMemCluster(t, "power failure", func(c *memCluster) {
+		_, follower := c.leaderAndFollower()
 		c.startVia(memClient, follower)
 		c.hosts[follower].PowerOff()
-		c.within(5*time.Second, 1, memClient, "PUT", "/v1/kv/a", "1")
+		c.expectSuccessWithin(5*time.Second, 1, memClient, "PUT", "/v1/kv/a", "1")
 	})
 }
 
 func TestFailoverHoldsRequestsWithoutLeader(t *testing.T) {
-	inMemCluster(t, "client", func(c *memCluster) {
-		leader, follower := c.roles()
+	runMemCluster(t, "client", func(c *memCluster) {
+		leader, follower := c.leaderAndFollower()
 		c.startVia(memClient, follower)
 		c.partition(leader, 1, 2, 3)
 		c.partition(follower, 1, 2, 3)
@@ -363,19 +363,19 @@ func TestFailoverHoldsRequestsWithoutLeader(t *testing.T) {
 				c.t.Errorf("%s after %v: %v", method, took, err)
 			}
 		}
-		c.within(100*time.Millisecond, 0, memClient, "GET", "/v1/kv/a?stale", "")
+		c.expectSuccessWithin(100*time.Millisecond, 0, memClient, "GET", "/v1/kv/a?stale", "")
 	})
 }
 
 // Gossip takes a while to notice that a partition has healed. Requests do not wait for it.
-func TestFailoverUsesServersThatGossipBelievesFailed(t *testing.T) {
-	inMemCluster(t, "client", func(c *memCluster) {
+func TestFailoverUsesServersMarkedFailed(t *testing.T) {
+	runMemCluster(t, "client", func(c *memCluster) {
 		c.startVia(memClient, 1)
-		in := c.net.Add(memnet.Rule{To: memAddr(memClient), Loss: 1})
-		out := c.net.Add(memnet.Rule{From: memAddr(memClient), Loss: 1})
+		healInbound := c.net.Add(memnet.Rule{To: memAddr(memClient), Loss: 1})
+		healOutbound := c.net.Add(memnet.Rule{From: memAddr(memClient), Loss: 1})
 		time.Sleep(2 * time.Minute)
-		in()
-		out()
-		c.within(failoverBound, 0, memClient, "PUT", "/v1/kv/a", "1")
+		healInbound()
+		healOutbound()
+		c.expectSuccessWithin(failoverLimit, 0, memClient, "PUT", "/v1/kv/a", "1")
 	})
 }

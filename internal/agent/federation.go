@@ -34,72 +34,72 @@ type federation struct {
 	*serverAgent
 	changed chan struct{} // receives a value when the members of either pool have changed
 
-	mu   slowlock.Mutex // held while this server leaves or comes back
-	turn uint64         // see roster.TagTurn
-	out  atomic.Bool    // this server is out of the pool of all datacenters
+	mu         slowlock.Mutex // held while this server leaves or comes back
+	generation uint64         // see roster.TagTurn
+	left       atomic.Bool    // this server is out of the pool of all datacenters
 }
 
-// fileTurn is the file in the data directory that keeps federation.turn.
-const fileTurn = "wan.json"
+// fileGeneration is the file in the data directory that keeps federation.turn.
+const fileGeneration = "wan.json"
 
 // How often the two pools are compared. Changes are looked at soon, but not each alone:
 // in a large datacenter there are many.
 const (
-	compareEvery = time.Minute
-	compareSoon  = time.Second
-	clusterPoll  = 100 * time.Millisecond // while the server belongs to no cluster
+	compareInterval = time.Minute
+	compareDelay    = time.Second
+	clusterPoll     = 100 * time.Millisecond // while the server belongs to no cluster
 )
 
-func isOut(turn uint64) bool { return turn%2 == 1 }
+func hasLeftWAN(generation uint64) bool { return generation%2 == 1 }
 
-// readTurn returns the number that was kept by keep, or 0.
-func (a *serverAgent) readTurn() (turn uint64) {
-	if b, err := os.ReadFile(a.data.file(fileTurn)); err == nil {
-		if err = json.Unmarshal(b, &turn); err != nil {
-			a.log.Warn("agent: cannot read whether the datacenter has left the WAN pool; it is taken to be there", "file", a.data.file(fileTurn), "error", err)
+// readGeneration returns the number that was kept by keep, or 0.
+func (a *serverAgent) readGeneration() (generation uint64) {
+	if b, err := os.ReadFile(a.data.file(fileGeneration)); err == nil {
+		if err = json.Unmarshal(b, &generation); err != nil {
+			a.log.Warn("agent: cannot read whether the datacenter has left the WAN pool; it is taken to be there", "file", a.data.file(fileGeneration), "error", err)
 		}
 	}
-	return turn
+	return generation
 }
 
-// keep makes turn known to the other servers and to the next start.
-func (f *federation) keep(ctx context.Context, turn uint64) {
-	f.turn = turn
+// setGeneration makes turn known to the other servers and to the next start.
+func (f *federation) setGeneration(ctx context.Context, generation uint64) {
+	f.generation = generation
 	if f.data != nil {
-		if err := durable.Replace(f.data.file(fileTurn), strconv.AppendUint(nil, turn, 10)); err != nil {
+		if err := durable.Replace(f.data.file(fileGeneration), strconv.AppendUint(nil, generation, 10)); err != nil {
 			f.log.Warn("agent: cannot keep whether the datacenter has left the WAN pool", "error", err)
 		}
 	}
-	f.driver.Post(ctx, func(now time.Duration) { f.driver.server.SetTags(now, f.neighborTags(turn)) })
+	f.driver.Post(ctx, func(now time.Duration) { f.driver.core.SetTags(now, f.neighborTags(generation)) })
 }
 
 // refreshTags gossips this server's tags again after a reload.
 func (a *serverAgent) refreshTags(ctx context.Context) {
-	var turn uint64
+	var generation uint64
 	if f := a.federation; f != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		turn = f.turn
+		generation = f.generation
 	}
 	a.driver.Post(ctx, func(now time.Duration) {
-		if tags := a.neighborTags(turn); tags[trust.TagDemands] != a.driver.server.Self().Tags[trust.TagDemands] {
-			a.driver.server.SetTags(now, tags)
+		if tags := a.neighborTags(generation); tags[trust.TagDemands] != a.driver.core.Self().Tags[trust.TagDemands] {
+			a.driver.core.SetTags(now, tags)
 		}
 	})
 }
 
 // neighborTags returns the tags that the other servers of the datacenter need.
-func (a *serverAgent) neighborTags(turn uint64) map[string]string {
+func (a *serverAgent) neighborTags(generation uint64) map[string]string {
 	tags := a.withTLSTag(map[string]string{tagACL: a.aclTag()})
-	if demands := a.trust.Demands(); demands != "" {
-		tags[trust.TagDemands] = demands
+	if requirements := a.trust.Demands(); requirements != "" {
+		tags[trust.TagDemands] = requirements
 	}
 	if a.cfg.Ports.SerfWAN <= 0 {
 		return tags
 	}
 	tags[roster.TagPortWAN] = strconv.Itoa(a.cfg.Ports.SerfWAN)
-	if turn > 0 {
-		tags[roster.TagTurn] = strconv.FormatUint(turn, 10)
+	if generation > 0 {
+		tags[roster.TagTurn] = strconv.FormatUint(generation, 10)
 	}
 	return tags
 }
@@ -107,12 +107,12 @@ func (a *serverAgent) neighborTags(turn uint64) map[string]string {
 // wanTags returns the tags that the servers of all datacenters need.
 func (a *serverAgent) wanTags() map[string]string {
 	tags := roster.ServerTags(a.cfg.Node.Datacenter, a.opts.Version, a.cfg.Ports.Server)
-	a.driver.server.Status().Identity.SetTags(tags)
+	a.driver.core.Status().Identity.SetTags(tags)
 	return a.withTLSTag(tags)
 }
 
-// look is called when the members of a pool have changed.
-func (f *federation) look() {
+// notifyChanged is called when the members of a pool have changed.
+func (f *federation) notifyChanged() {
 	select {
 	case f.changed <- struct{}{}:
 	default:
@@ -123,20 +123,20 @@ func (f *federation) look() {
 func (f *federation) run(ctx context.Context) {
 	stop := func() {} // ends the search for other datacenters
 	defer func() { stop() }()
-	searches := false
+	joining := false
 	for ctx.Err() == nil {
 		// Until the server belongs to a cluster, others could not tell whether it is
 		// entitled to its datacenter's name. Until it has bindings, it cannot tell of them.
-		formed := f.others.Self().Cluster != 0 && f.others.binder.ready.Load()
-		out := f.follow(ctx) || !formed
-		if searches && out {
+		formed := f.datacenters.Self().Cluster != 0 && f.datacenters.binder.ready.Load()
+		stayOut := f.followNeighbors(ctx) || !formed
+		if joining && stayOut {
 			stop()
-		} else if !searches && !out {
-			searching, cancel := context.WithCancel(ctx)
+		} else if !joining && !stayOut {
+			joinCtx, cancel := context.WithCancel(ctx)
 			stop = cancel
-			f.goRun(func() { f.search(searching) })
+			f.spawn(func() { f.joinRemote(joinCtx) })
 		}
-		searches = !out
+		joining = !stayOut
 		if formed {
 			f.joinNeighbors(ctx)
 			f.wait(ctx)
@@ -159,59 +159,59 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // wait returns when it is time to compare the pools.
 func (f *federation) wait(ctx context.Context) {
 	select {
-	case <-time.After(compareEvery):
+	case <-time.After(compareInterval):
 	case <-f.changed:
-		sleep(ctx, compareSoon)
+		sleep(ctx, compareDelay)
 	case <-ctx.Done():
 	}
 }
 
-// search joins the other datacenters that are configured, or that were known before the
+// joinRemote joins the other datacenters that are configured, or that were known before the
 // restart.
-func (f *federation) search(ctx context.Context) {
-	if err := f.wan.JoinGroup(ctx, f.others.binder.targetsAnswered); err != nil {
+func (f *federation) joinRemote(ctx context.Context) {
+	if err := f.wan.JoinCluster(ctx, f.datacenters.binder.onTargetsResponded); err != nil {
 		f.log.Error("agent: stays out of the pool of all datacenters", "pool", "wan", "error", err)
 	}
 }
 
-// follow leaves the pool of all datacenters, or comes back, if another server of this
+// followNeighbors leaves the pool of all datacenters, or comes back, if another server of this
 // datacenter has. It reports whether this server is out of it.
-func (f *federation) follow(ctx context.Context) (out bool) {
+func (f *federation) followNeighbors(ctx context.Context) (left bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	turn := f.turn
+	generation := f.generation
 	for _, m := range f.lan.Members() {
 		if a := roster.AgentOf(m); a.Server && a.Datacenter == f.cfg.Node.Datacenter {
-			turn = max(turn, a.Turn)
+			generation = max(generation, a.Turn)
 		}
 	}
-	if turn != f.turn {
-		if err := f.enter(ctx, isOut(turn)); err != nil {
+	if generation != f.generation {
+		if err := f.switchPool(ctx, hasLeftWAN(generation)); err != nil {
 			f.log.Warn("agent: cannot follow the other servers into or out of the WAN pool", "error", err)
-			return f.out.Load()
+			return f.left.Load()
 		}
-		f.keep(ctx, turn)
+		f.setGeneration(ctx, generation)
 	}
 	_ = f.wan.SetTags(ctx, f.wanTags()) // fails if the agent stops
-	return f.out.Load()
+	return f.left.Load()
 }
 
-// enter takes this server out of the pool of all datacenters, into one for its own
+// switchPool takes this server out of the pool of all datacenters, into one for its own
 // datacenter alone, or back.
-func (f *federation) enter(ctx context.Context, out bool) error {
-	if out == f.out.Load() {
+func (f *federation) switchPool(ctx context.Context, leave bool) error {
+	if leave == f.left.Load() {
 		return nil
 	}
-	core, err := f.newWANCore(f.wan.Loop.Now(), out, f.wan.Guard)
+	core, err := f.newWANCore(f.wan.Loop.Now(), leave, f.wan.Guard)
 	if err == nil {
 		err = f.wan.Restart(ctx, core)
 	}
 	if err != nil {
 		return err
 	}
-	f.out.Store(out)
-	f.others.binder.change(func(d *wan.Directory) { d.SetOut(out) })
-	f.log.Info("agent: an operator has changed whether this datacenter is in the WAN pool", "pool", "wan", "in", !out)
+	f.left.Store(leave)
+	f.datacenters.binder.update(func(d *wan.Directory) { d.SetLeftPool(leave) })
+	f.log.Info("agent: an operator has changed whether this datacenter is in the WAN pool", "pool", "wan", "in", !leave)
 	return nil
 }
 
@@ -236,10 +236,10 @@ func (a *serverAgent) missingNeighbors() map[string]netip.AddrPort {
 
 // neighbors returns the other servers of this cluster in the LAN pool.
 func (a *serverAgent) neighbors() []swim.Member {
-	own := a.others.Self().Cluster
+	cluster := a.datacenters.Self().Cluster
 	return slices.DeleteFunc(slices.Clone(a.lan.Members()), func(m swim.Member) bool {
 		s := roster.AgentOf(m)
-		return !s.Server || m.ID == a.id || m.State.Gone() || s.SaysCluster && s.Cluster != own
+		return !s.Server || m.ID == a.id || m.State.Gone() || s.HasClusterTag && s.Cluster != cluster
 	})
 }
 
@@ -248,23 +248,23 @@ func (a *serverAgent) neighbors() []swim.Member {
 func (f *federation) join(ctx context.Context, addr string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := f.out.Load()
-	if err := f.enter(ctx, false); err != nil {
+	hadLeft := f.left.Load()
+	if err := f.switchPool(ctx, false); err != nil {
 		return err
 	}
 	_ = f.wan.SetTags(ctx, f.wanTags()) // the cluster may have just formed; fails if the agent stops
 	err := f.wan.JoinOne(ctx, addr)
 	if err != nil {
-		err = f.others.binder.explain(ctx, err)
+		err = f.datacenters.binder.explainJoinError(ctx, err)
 	}
-	if !out {
+	if !hadLeft {
 		return err
 	}
 	if err != nil {
-		return errors.Join(err, f.enter(ctx, true))
+		return errors.Join(err, f.switchPool(ctx, true))
 	}
-	f.keep(ctx, f.turn+1)
-	f.look()
+	f.setGeneration(ctx, f.generation+1)
+	f.notifyChanged()
 	return nil
 }
 
@@ -273,13 +273,13 @@ func (f *federation) join(ctx context.Context, addr string) error {
 func (f *federation) leave(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.out.Load() {
+	if f.left.Load() {
 		return nil
 	}
-	if err := f.enter(ctx, true); err != nil {
+	if err := f.switchPool(ctx, true); err != nil {
 		return err
 	}
-	f.keep(ctx, f.turn+1)
-	f.look()
+	f.setGeneration(ctx, f.generation+1)
+	f.notifyChanged()
 	return nil
 }

@@ -13,15 +13,15 @@ import (
 	"praetor/swim"
 )
 
-// world is a network with servers of several datacenters, all in this process.
-type world struct {
+// wanFixture is a network with servers of several datacenters, all in this process.
+type wanFixture struct {
 	t    *testing.T
 	net  string
 	dirs map[int]string
 }
 
 // start starts the server sN, at the address N. It keeps its data for the next start.
-func (w *world) start(n int, flags ...string) agentAPI {
+func (w *wanFixture) start(n int, flags ...string) agentAPI {
 	w.t.Helper()
 	if w.dirs[n] == "" {
 		w.dirs[n] = w.t.TempDir()
@@ -39,8 +39,8 @@ func (w *world) start(n int, flags ...string) agentAPI {
 	return agentAPI{a, a.services}
 }
 
-// sees waits until an agent has exactly these live members in the WAN pool.
-func (w *world) sees(a agentAPI, want string) {
+// waitForMembers waits until an agent has exactly these live members in the WAN pool.
+func (w *wanFixture) waitForMembers(a agentAPI, want string) {
 	w.t.Helper()
 	var got []string
 	defer func() {
@@ -59,49 +59,49 @@ func (w *world) sees(a agentAPI, want string) {
 	})
 }
 
-func (w *world) must(err error) {
+func (w *wanFixture) must(err error) {
 	w.t.Helper()
 	if err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func TestTheServersOfADatacenterJoinAndLeaveTheOthersTogether(t *testing.T) {
+func TestServersJoinAndLeaveWANTogether(t *testing.T) {
 	testdepth.SkipIfShort(t, "runs several datacenters of whole agents")
-	w := world{t, loopback.Net(t), map[int]string{}}
+	w := wanFixture{t, loopback.Net(t), map[int]string{}}
 	s1 := w.start(1, "-bootstrap")
 	s2 := w.start(2, "-serf-wan-port=9302", "-retry-join="+w.net+"1")
 	s4 := w.start(4, "-bootstrap", "-datacenter=dc2")
 	defer func() { s1.Stop(); s2.Stop(); s4.Stop() }()
-	w.sees(s1, "s1.dc1 s2.dc1")
+	w.waitForMembers(s1, "s1.dc1 s2.dc1")
 	w.must(s4.Join(t.Context(), w.net+"1", true))
 	for _, a := range []agentAPI{s1, s2, s4} {
-		w.sees(a, "s1.dc1 s2.dc1 s4.dc2")
+		w.waitForMembers(a, "s1.dc1 s2.dc1 s4.dc2")
 	}
 
 	w.must(s2.LeaveWAN(t.Context()))
-	w.sees(s1, "s1.dc1 s2.dc1")
-	w.sees(s2, "s1.dc1 s2.dc1")
-	w.sees(s4, "s4.dc2")
+	w.waitForMembers(s1, "s1.dc1 s2.dc1")
+	w.waitForMembers(s2, "s1.dc1 s2.dc1")
+	w.waitForMembers(s4, "s4.dc2")
 	if err := s4.Join(t.Context(), w.net+"1", true); err == nil {
 		t.Error("another datacenter gets dc1 back, which has left")
 	}
 	s1.Stop()
 	s1 = w.start(1, "-retry-join="+w.net+"2", "-retry-join-wan="+w.net+"4")
-	w.sees(s1, "s1.dc1 s2.dc1")
+	w.waitForMembers(s1, "s1.dc1 s2.dc1")
 
 	if err := s1.Join(t.Context(), w.net+"9", true); err == nil {
 		t.Error("joined nobody")
 	}
-	w.sees(s1, "s1.dc1 s2.dc1")
+	w.waitForMembers(s1, "s1.dc1 s2.dc1")
 	w.must(s1.Join(t.Context(), w.net+"4", true))
 	for _, a := range []agentAPI{s1, s2, s4} {
-		w.sees(a, "s1.dc1 s2.dc1 s4.dc2")
+		w.waitForMembers(a, "s1.dc1 s2.dc1 s4.dc2")
 	}
 }
 
-func TestTwoClustersOfOneNameAreNotJoined(t *testing.T) {
-	w := world{t, loopback.Net(t), map[int]string{}}
+func TestClustersWithSameNameCannotJoin(t *testing.T) {
+	w := wanFixture{t, loopback.Net(t), map[int]string{}}
 	s1, s9 := w.start(1, "-bootstrap"), w.start(9, "-bootstrap")
 	defer func() { s1.Stop(); s9.Stop() }()
 	for _, a := range []agentAPI{s1, s9} {
@@ -114,5 +114,5 @@ func TestTwoClustersOfOneNameAreNotJoined(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "-datacenter") {
 		t.Errorf("joined: %v", err)
 	}
-	w.sees(s9, "s9.dc1")
+	w.waitForMembers(s9, "s9.dc1")
 }

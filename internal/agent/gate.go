@@ -20,16 +20,16 @@ type gatedCluster struct {
 
 func (g gatedCluster) admit(ctx context.Context) error {
 	mode := state.Stale // older agents send no bound
-	maxStale, bounded := state.MaxStale(ctx)
-	if bounded && maxStale == 0 {
+	maxStale, hasLimit := state.MaxStale(ctx)
+	if hasLimit && maxStale == 0 {
 		mode = state.Default
 	}
-	_, err := state.Gate(ctx, g.replica, mode, maxStale)
+	_, err := state.AdmitRead(ctx, g.replica, mode, maxStale)
 	return err
 }
 
-// confirm returns the error of a lookup, which may have found nothing.
-func (g gatedCluster) confirm(found bool, err error) error {
+// confirmAbsence returns the error of a lookup, which may have found nothing.
+func (g gatedCluster) confirmAbsence(found bool, err error) error {
 	if found || err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (g gatedCluster) Node(ctx context.Context, dc, name string) (*catalog.Node,
 		return nil, err
 	}
 	n, err := g.Cluster.Node(ctx, dc, name)
-	return n, g.confirm(n != nil, err)
+	return n, g.confirmAbsence(n != nil, err)
 }
 
 func (g gatedCluster) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
@@ -49,7 +49,7 @@ func (g gatedCluster) Service(ctx context.Context, dc, name string) ([]catalog.I
 		return nil, err
 	}
 	all, err := g.Cluster.Service(ctx, dc, name)
-	return all, g.confirm(len(all) > 0, err)
+	return all, g.confirmAbsence(len(all) > 0, err)
 }
 
 func (g gatedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
@@ -57,13 +57,13 @@ func (g gatedCluster) ByAddress(ctx context.Context, dc string, ip netip.Addr) (
 		return dns.Holders{}, err
 	}
 	h, err := g.Cluster.ByAddress(ctx, dc, ip)
-	return h, g.confirm(len(h.Nodes)+len(h.Services) > 0, err)
+	return h, g.confirmAbsence(len(h.Nodes)+len(h.Services) > 0, err)
 }
 
-func (g gatedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, who catalog.Asker) (*dns.QueryAnswer, error) {
+func (g gatedCluster) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
 	if err := g.admit(ctx); err != nil {
 		return nil, err
 	}
-	a, err := g.Cluster.Query(ctx, rng, dc, name, who)
-	return a, g.confirm(a != nil && len(a.Execution.Instances) > 0, err)
+	a, err := g.Cluster.Query(ctx, rng, dc, name, source)
+	return a, g.confirmAbsence(a != nil && len(a.Execution.Instances) > 0, err)
 }

@@ -28,7 +28,7 @@ func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(name, value)
 	}
 	for _, prefix := range f.cfg.Blocked {
-		if blocks(prefix, r.URL.Path) || blocks(prefix, f.resolve(r)) {
+		if hasBlockedPrefix(prefix, r.URL.Path) || hasBlockedPrefix(prefix, f.resolve(r)) {
 			early.Reject(w, r, "Endpoint is blocked by agent configuration", http.StatusForbidden)
 			return
 		}
@@ -48,9 +48,9 @@ func (f httpAccess) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.next.ServeHTTP(w, r)
 }
 
-// blocks reports whether a path begins with a blocked prefix. Repeated slashes do not
+// hasBlockedPrefix reports whether a path begins with a blocked prefix. Repeated slashes do not
 // matter, and neither does case, except in keys: the catalog ignores it in names.
-func blocks(prefix, path string) bool {
+func hasBlockedPrefix(prefix, path string) bool {
 	prefix, path = slashes.ReplaceAllString(prefix, "/"), slashes.ReplaceAllString(path, "/")
 	if !strings.HasPrefix(path, "/v1/kv/") {
 		prefix, path = strings.ToLower(prefix), strings.ToLower(path)
@@ -71,7 +71,7 @@ func (f httpAccess) allowsWrite(r *http.Request) bool {
 		return true
 	}
 	for _, p := range f.cfg.WriteFrom {
-		for _, a := range sources(r.RemoteAddr) {
+		for _, a := range sourceAddrs(r.RemoteAddr) {
 			if p.Contains(a) {
 				return true
 			}
@@ -80,12 +80,12 @@ func (f httpAccess) allowsWrite(r *http.Request) bool {
 	return false
 }
 
-// sources returns the addresses that a request counts as coming from. For TCP,
+// sourceAddrs returns the addresses that a request counts as coming from. For TCP,
 // that is the address of the client. For a unix socket, it is the loopback
 // addresses, because only this host can use the socket.
-func sources(remote string) []netip.Addr {
-	if at, err := netip.ParseAddrPort(remote); err == nil {
-		return []netip.Addr{at.Addr().Unmap().WithZone("")}
+func sourceAddrs(remote string) []netip.Addr {
+	if addr, err := netip.ParseAddrPort(remote); err == nil {
+		return []netip.Addr{addr.Addr().Unmap().WithZone("")}
 	}
 	return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // The test sends requests from several addresses to an access handler.
-func TestAccessDependsOnWhereARequestComesFrom(t *testing.T) {
+func TestHTTPAccess(t *testing.T) {
 	local := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
 	nobody := []netip.Prefix{netip.MustParsePrefix("255.255.255.255/32")}
 	resolve := api.New(api.Config{}).Resolve
@@ -70,7 +70,7 @@ func TestAccessDependsOnWhereARequestComesFrom(t *testing.T) {
 
 // Client agent and server both accept writes only from this host. The client
 // agent checks the user's request, and the server does not check it again.
-func TestOnlyTheFirstAgentChecksAWrite(t *testing.T) {
+func TestForwardedWriteSkipsAddressCheck(t *testing.T) {
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
 		c.HTTP.WriteFrom = []netip.Prefix{netip.MustParsePrefix("255.255.255.255/32")}
 	})
@@ -93,7 +93,7 @@ func TestOnlyTheFirstAgentChecksAWrite(t *testing.T) {
 }
 
 // The HTTP API must apply the limits in the agent's configuration.
-func TestTheLimitsOfTheConfigurationHold(t *testing.T) {
+func TestAPIEnforcesConfiguredLimits(t *testing.T) {
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
 		c.Limits.Blocking, c.Limits.KVValue = 1, kv.MaxValue
 	})
@@ -114,17 +114,17 @@ func TestTheLimitsOfTheConfigurationHold(t *testing.T) {
 		t.Errorf("a transaction of 800 kB: %d %.100s", txn.Code, txn.Body)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	answers := make(chan int)
+	statuses := make(chan int)
 	for range 2 {
 		go func() {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest("GET", "/v1/event/list?index=1", nil).WithContext(ctx))
-			answers <- w.Code
+			statuses <- w.Code
 		}()
 	}
-	if got := <-answers; got != http.StatusTooManyRequests {
+	if got := <-statuses; got != http.StatusTooManyRequests {
 		t.Errorf("one of two blocking queries got %d, want 429", got)
 	}
 	cancel()
-	<-answers
+	<-statuses
 }

@@ -9,7 +9,7 @@ import (
 
 // Over HTTP a line arrives when it is written, and the stream ends with the
 // agent.
-func TestTheLogStreamsOverHTTP(t *testing.T) {
+func TestLogStreamsOverHTTP(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)

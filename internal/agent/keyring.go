@@ -15,8 +15,8 @@ import (
 
 // The limits of an operation on all keyrings of a pool.
 const (
-	maxAsked   = 16              // members that are asked at the same time
-	askTimeout = 5 * time.Second // for one member
+	keyringConcurrency = 16              // members that are asked at the same time
+	keyringTimeout     = 5 * time.Second // for one member
 )
 
 // keyPool is a gossip pool whose keys an operator lists or changes.
@@ -27,15 +27,15 @@ type keyPool struct {
 	failed  []string      // names of failed members
 }
 
-// keyAnswer is the answer of one member.
-type keyAnswer struct {
+// keyResponse is the answer of one member.
+type keyResponse struct {
 	name string
 	keyring.Reply
 }
 
 // keyPools returns the pools that this agent is in.
 func (h agentAPI) keyPools(localOnly bool) []keyPool {
-	of := func(p *gossip.Pool, wan bool) keyPool {
+	newKeyPool := func(p *gossip.Pool, wan bool) keyPool {
 		k := keyPool{wan: wan, guard: p.Guard}
 		for _, m := range p.Members() {
 			switch {
@@ -47,9 +47,9 @@ func (h agentAPI) keyPools(localOnly bool) []keyPool {
 		}
 		return k
 	}
-	pools := []keyPool{of(h.lan, false)}
+	pools := []keyPool{newKeyPool(h.lan, false)}
 	if h.inWAN() && !localOnly {
-		pools = append(pools, of(h.server.wan, true))
+		pools = append(pools, newKeyPool(h.server.wan, true))
 	}
 	return pools
 }
@@ -67,27 +67,27 @@ func (h agentAPI) Keyring(ctx context.Context, req keyring.Request, localOnly bo
 		return nil, api.Invalidf("%v", gossip.ErrNoRing)
 	}
 	pools := h.keyPools(localOnly)
-	out, refused := make([]api.Keyring, len(pools)), false
+	out, rejected := make([]api.Keyring, len(pools)), false
 	for i, p := range pools {
-		answers := h.askAll(ctx, p, keyring.Request{Op: keyring.List})
-		out[i] = p.tally(h.cfg.Node.Datacenter, answers)
+		responses := h.queryAll(ctx, p, keyring.Request{Op: keyring.List})
+		out[i] = p.tally(h.cfg.Node.Datacenter, responses)
 		if req.Op != keyring.List {
-			refuse(&out[i], req, answers)
-			refused = refused || out[i].Error != ""
+			validateKeyChange(&out[i], req, responses)
+			rejected = rejected || out[i].Error != ""
 		}
 	}
-	if req.Op == keyring.List || refused {
+	if req.Op == keyring.List || rejected {
 		return out, nil
 	}
 	for i, p := range pools {
 		h.log.Info("agent: asks all members to change their keyrings", "operation", req.Op.String(), "wan", p.wan, "members", len(p.members))
-		out[i] = p.tally(h.cfg.Node.Datacenter, h.askAll(ctx, p, req))
+		out[i] = p.tally(h.cfg.Node.Datacenter, h.queryAll(ctx, p, req))
 	}
 	return out, nil
 }
 
-// refuse writes an error into out if the change must not even be tried.
-func refuse(out *api.Keyring, req keyring.Request, answers []keyAnswer) {
+// validateKeyChange writes an error into out if the change must not even be tried.
+func validateKeyChange(out *api.Keyring, req keyring.Request, responses []keyResponse) {
 	if req.Op == keyring.Install {
 		out.Error, out.Messages = "", nil // a member that does not answer now may answer the second round
 		return
@@ -96,12 +96,12 @@ func refuse(out *api.Keyring, req keyring.Request, answers []keyAnswer) {
 		out.Error += "; nothing was changed"
 		return
 	}
-	for _, a := range answers {
+	for _, resp := range responses {
 		switch {
-		case req.Op == keyring.Use && !slices.Contains(a.Keys, req.Key):
-			out.Note(a.name, "the key is not installed")
-		case req.Op == keyring.Remove && a.Keys[0] == req.Key: // a ring is never empty
-			out.Note(a.name, "it is the primary key, which encrypts")
+		case req.Op == keyring.Use && !slices.Contains(resp.Keys, req.Key):
+			out.Note(resp.name, "the key is not installed")
+		case req.Op == keyring.Remove && resp.Keys[0] == req.Key: // a ring is never empty
+			out.Note(resp.name, "it is the primary key, which encrypts")
 		}
 	}
 	if len(out.Messages) > 0 {
@@ -109,30 +109,30 @@ func refuse(out *api.Keyring, req keyring.Request, answers []keyAnswer) {
 	}
 }
 
-// askAll asks all members at the same time, including this one. It returns
+// queryAll asks all members at the same time, including this one. It returns
 // their answers in the order of the members.
-func (h agentAPI) askAll(ctx context.Context, p keyPool, req keyring.Request) []keyAnswer {
-	answers := make([]keyAnswer, len(p.members))
-	slots := make(chan struct{}, maxAsked)
-	var asked sync.WaitGroup
+func (h agentAPI) queryAll(ctx context.Context, p keyPool, req keyring.Request) []keyResponse {
+	responses := make([]keyResponse, len(p.members))
+	slots := make(chan struct{}, keyringConcurrency)
+	var wg sync.WaitGroup
 	for i, m := range p.members {
-		asked.Go(func() {
+		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
-			answers[i] = keyAnswer{m.Name, h.askMember(ctx, p, m, req)}
+			responses[i] = keyResponse{m.Name, h.queryMember(ctx, p, m, req)}
 		})
 	}
-	asked.Wait()
-	return answers
+	wg.Wait()
+	return responses
 }
 
-func (h agentAPI) askMember(ctx context.Context, p keyPool, m swim.Member, req keyring.Request) keyring.Reply {
+func (h agentAPI) queryMember(ctx context.Context, p keyPool, m swim.Member, req keyring.Request) keyring.Reply {
 	if m.ID == h.id {
 		return p.guard.Do(req)
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, keyringTimeout)
 	defer cancel()
-	reply, err := p.guard.Ask(ctx, h.opts.Network, m.Addr, req)
+	reply, err := p.guard.SendRequest(ctx, h.opts.Network, m.Addr, req)
 	if err != nil {
 		reply = keyring.Reply{Err: "no answer: " + err.Error()}
 	}
@@ -140,26 +140,26 @@ func (h agentAPI) askMember(ctx context.Context, p keyPool, m swim.Member, req k
 }
 
 // tally counts the answers.
-func (p keyPool) tally(datacenter string, answers []keyAnswer) api.Keyring {
+func (p keyPool) tally(datacenter string, responses []keyResponse) api.Keyring {
 	out := api.Keyring{
-		WAN: p.wan, Datacenter: datacenter, NumNodes: len(answers),
+		WAN: p.wan, Datacenter: datacenter, NumNodes: len(responses),
 		Keys: map[string]int{}, PrimaryKeys: map[string]int{}, Lacking: map[string][]string{}, Failed: p.failed,
 	}
-	for _, a := range answers {
-		if a.Err != "" {
-			out.Note(a.name, a.Err)
+	for _, resp := range responses {
+		if resp.Err != "" {
+			out.Note(resp.name, resp.Err)
 		}
-		for i, k := range a.Keys {
+		for i, k := range resp.Keys {
 			out.Keys[k.Encode()]++
 			if i == 0 {
 				out.PrimaryKeys[k.Encode()]++
 			}
 		}
 	}
-	for _, a := range answers {
+	for _, resp := range responses {
 		for key := range out.Keys {
-			if a.Err == "" && !slices.ContainsFunc(a.Keys, func(k keyring.Key) bool { return k.Encode() == key }) {
-				out.Lacking[key] = append(out.Lacking[key], a.name)
+			if resp.Err == "" && !slices.ContainsFunc(resp.Keys, func(k keyring.Key) bool { return k.Encode() == key }) {
+				out.Lacking[key] = append(out.Lacking[key], resp.name)
 			}
 		}
 	}

@@ -53,24 +53,24 @@ func (ls *listeners) open(a *Agent) (err error) {
 	serf := func(ip netip.Addr, port int) netip.AddrPort {
 		return netip.AddrPortFrom(cmp.Or(ip, a.cfg.Addresses.Bind), uint16(port))
 	}
-	at := serf(a.cfg.Addresses.SerfLAN, a.cfg.Ports.SerfLAN)
-	if ls.gossip, err = gossip.Listen(a.opts.Network, at, a.guard, a.log); err != nil {
-		return portErr("gossip", at, "-serf-lan-port", err)
+	addr := serf(a.cfg.Addresses.SerfLAN, a.cfg.Ports.SerfLAN)
+	if ls.gossip, err = gossip.Listen(a.opts.Network, addr, a.guard, a.log); err != nil {
+		return listenError("gossip", addr, "-serf-lan-port", err)
 	}
 	if a.cfg.Server.Enabled && a.cfg.Ports.SerfWAN > 0 {
 		guard, err := a.guard.NewTwin(a.encryption(labelWAN, gossip.RingWAN), a.log)
 		if err != nil {
 			return err
 		}
-		at := serf(a.cfg.Addresses.SerfWAN, a.cfg.Ports.SerfWAN)
-		if ls.wan, err = gossip.Listen(a.opts.Network, at, guard, a.log.With("pool", "wan")); err != nil {
-			return portErr("gossip between datacenters", at, "-serf-wan-port", err)
+		addr := serf(a.cfg.Addresses.SerfWAN, a.cfg.Ports.SerfWAN)
+		if ls.wan, err = gossip.Listen(a.opts.Network, addr, guard, a.log.With("pool", "wan")); err != nil {
+			return listenError("gossip between datacenters", addr, "-serf-wan-port", err)
 		}
 	}
 	if a.cfg.Server.Enabled {
-		at := bind(a.cfg.Ports.Server)
-		if ls.server, err = a.opts.Network.Listen("tcp", at.String()); err != nil {
-			return portErr("server", at, "-server-port", err)
+		addr := bind(a.cfg.Ports.Server)
+		if ls.server, err = a.opts.Network.Listen("tcp", addr.String()); err != nil {
+			return listenError("server", addr, "-server-port", err)
 		}
 	}
 	if err := ls.openHTTP(a); err != nil {
@@ -81,31 +81,31 @@ func (ls *listeners) open(a *Agent) (err error) {
 
 func (ls *listeners) openHTTP(a *Agent) error {
 	files := limit.SystemFiles()
-	places := make(chan struct{}, files.Http(a.cfg.Server.Enabled))
+	slots := make(chan struct{}, files.HTTP(a.cfg.Server.Enabled))
 	if files < limit.FewFiles {
 		a.log.Warn("agent: the system allows few open files, so few connections are taken; raise it with ulimit -n or LimitNOFILE=",
-			"files", int(files), "http_connections", cap(places))
+			"files", int(files), "http_connections", cap(slots))
 	}
-	for _, at := range a.cfg.HTTPListen() {
-		l, err := a.opts.Network.Listen("tcp", at.String())
+	for _, addr := range a.cfg.HTTPListen() {
+		l, err := a.opts.Network.Listen("tcp", addr.String())
 		if err != nil {
-			return portErr("HTTP", at, "-http-port", err)
+			return listenError("HTTP", addr, "-http-port", err)
 		}
-		ls.http = append(ls.http, a.trust.HTTP(limit.PerClient(l, a.connsPerClient, places, a.log.Warn)))
+		ls.http = append(ls.http, a.trust.HTTP(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn)))
 	}
-	for _, at := range a.cfg.HTTPSListen() {
-		l, err := a.opts.Network.Listen("tcp", at.String())
+	for _, addr := range a.cfg.HTTPSListen() {
+		l, err := a.opts.Network.Listen("tcp", addr.String())
 		if err != nil {
-			return portErr("HTTPS", at, "-https-port", err)
+			return listenError("HTTPS", addr, "-https-port", err)
 		}
-		ls.http = append(ls.http, a.trust.HTTPS(limit.PerClient(l, a.connsPerClient, places, a.log.Warn)))
+		ls.http = append(ls.http, a.trust.HTTPS(limit.PerClient(l, a.connsPerClient, slots, a.log.Warn)))
 	}
 	for _, path := range a.cfg.Sockets.HTTP {
 		l, err := listenUnix(a.opts.Network, path, a.cfg.Sockets)
 		if err != nil {
 			return err
 		}
-		ls.http = append(ls.http, limit.PerClient(l, a.connsPerClient, places, a.log.Warn))
+		ls.http = append(ls.http, limit.PerClient(l, a.connsPerClient, slots, a.log.Warn))
 	}
 	if a.opts.Listener != nil {
 		ls.http = append(ls.http, a.opts.Listener)
@@ -114,31 +114,31 @@ func (ls *listeners) openHTTP(a *Agent) error {
 }
 
 func (ls *listeners) openDNS(a *Agent) error {
-	for _, at := range a.cfg.DNSListen() {
-		tcp, err := a.opts.Network.Listen("tcp", at.String())
+	for _, addr := range a.cfg.DNSListen() {
+		tcp, err := a.opts.Network.Listen("tcp", addr.String())
 		if err != nil {
-			return portErr("DNS", at, "-dns-port", err)
+			return listenError("DNS", addr, "-dns-port", err)
 		}
-		udp, err := a.opts.Network.ListenUDP(at)
+		udp, err := a.opts.Network.ListenUDP(addr)
 		if err != nil {
 			tcp.Close()
-			return portErr("DNS", at, "-dns-port", err)
+			return listenError("DNS", addr, "-dns-port", err)
 		}
 		ls.dns = append(ls.dns, dnsSockets{tcp, udp})
 	}
 	return nil
 }
 
-// portErr returns an error that says which port cannot be opened and what to do
+// listenError returns an error that says which port cannot be opened and what to do
 // about it.
-func portErr(what string, at netip.AddrPort, flag string, err error) error {
+func listenError(purpose string, addr netip.AddrPort, flag string, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("listen for %s on %v: the port is in use by another process; stop it, or choose another port with %s", what, at, flag)
+		return fmt.Errorf("listen for %s on %v: the port is in use by another process; stop it, or choose another port with %s", purpose, addr, flag)
 	}
 	if errors.Is(err, syscall.EADDRNOTAVAIL) {
-		return fmt.Errorf("listen for %s on %v: this machine does not have that address; choose one that it has with -bind or -client", what, at)
+		return fmt.Errorf("listen for %s on %v: this machine does not have that address; choose one that it has with -bind or -client", purpose, addr)
 	}
-	return fmt.Errorf("listen for %s on %v: %w", what, at, err)
+	return fmt.Errorf("listen for %s on %v: %w", purpose, addr, err)
 }
 
 func (ls *listeners) close() {
@@ -163,13 +163,13 @@ func (a *Agent) serveHTTP(ctx context.Context, ls *listeners, h http.Handler) {
 	if a.cfg.Addresses.TranslateWAN {
 		h = api.TranslateAddresses(a.cfg.Node.Datacenter, h)
 	}
-	h = a.unlessUnguarded(a.forUsers(withProfiles(func() bool { return a.current().HTTP.Debug }, a.mayProfile, h)))
+	h = a.withACLModeCheck(a.withUserTokens(withProfiles(func() bool { return a.currentConfig().HTTP.Debug }, a.authorizeProfile, h)))
 	for _, l := range ls.http {
-		s := api.NewServer(ctx, ui.New(a.page(), httpAccess{a.cfg.HTTP, a.routes.Resolve, h}))
+		s := api.NewServer(ctx, ui.New(a.uiConfig(), httpAccess{a.cfg.HTTP, a.routes.Resolve, h}))
 		s.MaxHeaderBytes = a.cfg.HTTP.MaxHeader
 		s.ErrorLog = a.trust.ErrorLog()
 		a.http = append(a.http, s)
-		a.goRun(func() {
+		a.spawn(func() {
 			if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 				a.fail(fmt.Errorf("HTTP on %v: %w", l.Addr(), err))
 			}
@@ -177,8 +177,8 @@ func (a *Agent) serveHTTP(ctx context.Context, ls *listeners, h http.Handler) {
 	}
 }
 
-// rates returns the request limits that the configuration asks for.
-func rates(r config.Rate) api.Rates {
+// rateLimits returns the request limits that the configuration asks for.
+func rateLimits(r config.Rate) api.Rates {
 	if r.Mode == "disabled" {
 		return api.Rates{}
 	}
@@ -189,9 +189,9 @@ func rates(r config.Rate) api.Rates {
 // it was left by an agent that crashed, and is replaced. Any other file at the
 // path stays, and is an error.
 func listenUnix(n network.Network, path string, s config.Sockets) (net.Listener, error) {
-	l, err := takeSocket(n, path)
+	l, err := bindSocket(n, path)
 	if err == nil {
-		if err = ownSocket(path, s); err == nil {
+		if err = setSocketPermissions(path, s); err == nil {
 			return l, nil
 		}
 		l.Close() // also removes the file
@@ -199,16 +199,16 @@ func listenUnix(n network.Network, path string, s config.Sockets) (net.Listener,
 	return nil, fmt.Errorf("listen for HTTP on unix://%s: %w", path, err)
 }
 
-var errNoSocket = errors.New("there is a file that is no socket; remove it, or choose another path")
+var errNotSocket = errors.New("there is a file that is no socket; remove it, or choose another path")
 
-func takeSocket(n network.Network, path string) (net.Listener, error) {
+func bindSocket(n network.Network, path string) (net.Listener, error) {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
 		return nil, err
 	case info.Mode().Type() != fs.ModeSocket:
-		return nil, errNoSocket
+		return nil, errNotSocket
 	default:
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
@@ -245,8 +245,8 @@ func socketOwner(s config.Sockets) (uid, gid int, err error) {
 	return uid, gid, err
 }
 
-// ownSocket sets the owner and the mode of a socket.
-func ownSocket(path string, s config.Sockets) error {
+// setSocketPermissions sets the owner and the mode of a socket.
+func setSocketPermissions(path string, s config.Sockets) error {
 	uid, gid, err := socketOwner(s)
 	if err != nil {
 		return err
@@ -262,14 +262,14 @@ func ownSocket(path string, s config.Sockets) error {
 
 // ownerID returns the ID of a user or group that is given by its number or by
 // its name. For "", it returns -1, which leaves the owner as it is.
-func ownerID(given string, lookUp func(name string) (string, error)) (int, error) {
-	if given == "" {
+func ownerID(nameOrID string, lookup func(name string) (string, error)) (int, error) {
+	if nameOrID == "" {
 		return -1, nil
 	}
-	if n, err := strconv.Atoi(given); err == nil {
+	if n, err := strconv.Atoi(nameOrID); err == nil {
 		return n, nil
 	}
-	id, err := lookUp(given)
+	id, err := lookup(nameOrID)
 	if err != nil {
 		return 0, err
 	}

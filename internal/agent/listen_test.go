@@ -14,13 +14,13 @@ import (
 // fullListener has no free file descriptor until some time has passed.
 type fullListener struct {
 	net.Listener
-	until time.Time
-	asked int
+	until    time.Time
+	attempts int
 }
 
 // Accept implements net.Listener.
 func (l *fullListener) Accept() (net.Conn, error) {
-	l.asked++
+	l.attempts++
 	if time.Now().Before(l.until) {
 		return nil, syscall.EMFILE
 	}
@@ -30,11 +30,11 @@ func (l *fullListener) Accept() (net.Conn, error) {
 
 // An agent with too many open files must not keep a processor busy until some
 // are closed.
-func TestAPortWithoutFilesWaitsForThem(t *testing.T) {
+func TestAcceptBacksOffOnEMFILE(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fullListener{until: time.Now().Add(time.Minute)}
-		if c := limit.Accept(t.Context(), l, slog.New(slog.DiscardHandler)); c == nil || l.asked > 1000 {
-			t.Errorf("accepted %v after %d attempts in a minute", c, l.asked)
+		if c := limit.Accept(t.Context(), l, slog.New(slog.DiscardHandler)); c == nil || l.attempts > 1000 {
+			t.Errorf("accepted %v after %d attempts in a minute", c, l.attempts)
 		}
 	})
 }

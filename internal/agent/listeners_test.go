@@ -29,10 +29,10 @@ import (
 )
 
 const (
-	rootToken   = "11111111-1111-4111-8111-111111111111"
-	narrowToken = "22222222-2222-4222-8222-222222222222" // it exists, and has no policy
-	wrongToken  = "33333333-3333-4333-8333-333333333333"
-	gossipKey   = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+	rootToken         = "11111111-1111-4111-8111-111111111111"
+	unprivilegedToken = "22222222-2222-4222-8222-222222222222" // it exists, and has no policy
+	unknownToken      = "33333333-3333-4333-8333-333333333333"
+	gossipKey         = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
 )
 
 // publicRoutes work without a token. The lists among the others do too, but are empty.
@@ -42,50 +42,50 @@ var publicRoutes = []string{"/v1/status/leader", "/v1/status/peers", "/v1/agent/
 	"/v1/session/destroy/", // of a session that does not exist
 }
 
-// fortress is a server with every listener and every protection.
-type fortress struct {
+// secureServer is a server with every listener and every protection.
+type secureServer struct {
 	*testing.T
 	agent   *Agent
 	ip, dir string
 	ca      *tls.Certificate
 }
 
-func (f *fortress) must(err error) {
+func (f *secureServer) must(err error) {
 	f.Helper()
 	if err != nil {
 		f.Fatal(err)
 	}
 }
 
-func (f *fortress) save(name string, pair *tls.Certificate) (cert, key string) {
+func (f *secureServer) writeCert(name string, pair *tls.Certificate) (cert, key string) {
 	certPEM, keyPEM, err := pki.Encode(pair)
 	cert, key = filepath.Join(f.dir, name+".pem"), filepath.Join(f.dir, name+".key")
 	f.must(errors.Join(err, os.WriteFile(cert, certPEM, 0o600), os.WriteFile(key, keyPEM, 0o600)))
 	return cert, key
 }
 
-// tlsFiles returns the TLS settings of a machine with a certificate for name, or with none.
-func (f *fortress) tlsFiles(name string) string {
-	ca, _ := f.save("ca", f.ca)
+// tlsConfig returns the TLS settings of a machine with a certificate for name, or with none.
+func (f *secureServer) tlsConfig(name string) string {
+	ca, _ := f.writeCert("ca", f.ca)
 	text := fmt.Sprintf("ca_file = %q, verify_outgoing = true", ca)
 	if name != "" {
 		pair, err := pki.Issue(f.ca, pki.Request{Name: name, Lifetime: time.Hour})
 		f.must(err)
-		cert, key := f.save(name, pair)
+		cert, key := f.writeCert(name, pair)
 		text += fmt.Sprintf(", cert_file = %q, key_file = %q", cert, key)
 	}
 	return "tls { defaults { " + text + " } }"
 }
 
-func newFortress(t *testing.T) *fortress {
+func newSecureServer(t *testing.T) *secureServer {
 	dir, err := os.MkdirTemp("", "") // short enough for the path of a socket
-	f := &fortress{T: t, ip: loopback.Net(t) + "1", dir: dir}
+	f := &secureServer{T: t, ip: loopback.Net(t) + "1", dir: dir}
 	f.must(err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	f.ca, err = pki.NewCA(pki.Request{Name: "ca", Lifetime: time.Hour})
 	f.must(err)
 	cfg, _, err := config.Load([]string{"-server", "-bootstrap", "-node=private-node", "-bind=" + f.ip, "-client=" + f.ip, "-data-dir=" + dir, "-secure", "-encrypt=" + gossipKey,
-		"-hcl", f.tlsFiles("server.dc1.consul"), "-hcl", fmt.Sprintf(`
+		"-hcl", f.tlsConfig("server.dc1.consul"), "-hcl", fmt.Sprintf(`
 			tls { internal_rpc { verify_incoming = true, verify_server_hostname = true } }
 			auto_encrypt { allow_tls = true }
 			ports { https = 8501 }
@@ -95,7 +95,7 @@ func newFortress(t *testing.T) *fortress {
 	f.agent, err = Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
 	f.must(err)
 	t.Cleanup(f.agent.Stop)
-	for path, body := range map[string]string{"/v1/kv/private-key": "x", "/v1/acl/token": `{"SecretID": "` + narrowToken + `"}`} {
+	for path, body := range map[string]string{"/v1/kv/private-key": "x", "/v1/acl/token": `{"SecretID": "` + unprivilegedToken + `"}`} {
 		if status, text := f.send(f.userListeners()["HTTP"], "PUT", path, rootToken, body); status != 200 {
 			t.Fatalf("PUT %s: %d %s", path, status, text)
 		}
@@ -104,7 +104,7 @@ func newFortress(t *testing.T) *fortress {
 }
 
 // send returns the status 0 if there is no response.
-func (f *fortress) send(via http.RoundTripper, method, path, token, body string) (status int, text string) {
+func (f *secureServer) send(via http.RoundTripper, method, path, token, body string) (status int, text string) {
 	r, err := http.NewRequestWithContext(f.Context(), method, "http://"+f.ip+":8300"+path, strings.NewReader(body))
 	f.must(err)
 	if token != "" {
@@ -119,16 +119,16 @@ func (f *fortress) send(via http.RoundTripper, method, path, token, body string)
 	return resp.StatusCode, string(b)
 }
 
-func (f *fortress) userListeners() map[string]http.RoundTripper {
-	over := func(dial func() (net.Conn, error)) http.RoundTripper {
+func (f *secureServer) userListeners() map[string]http.RoundTripper {
+	newTransport := func(dial func() (net.Conn, error)) http.RoundTripper {
 		t := &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) { return dial() }}
 		f.Cleanup(t.CloseIdleConnections)
 		return t
 	}
 	return map[string]http.RoundTripper{
-		"HTTP":        over(func() (net.Conn, error) { return net.Dial("tcp", f.ip+":8500") }),
-		"HTTPS":       over(func() (net.Conn, error) { return tls.Dial("tcp", f.ip+":8501", &tls.Config{InsecureSkipVerify: true}) }),
-		"Unix socket": over(func() (net.Conn, error) { return net.Dial("unix", f.dir+"/http") }),
+		"HTTP":        newTransport(func() (net.Conn, error) { return net.Dial("tcp", f.ip+":8500") }),
+		"HTTPS":       newTransport(func() (net.Conn, error) { return tls.Dial("tcp", f.ip+":8501", &tls.Config{InsecureSkipVerify: true}) }),
+		"Unix socket": newTransport(func() (net.Conn, error) { return net.Dial("unix", f.dir+"/http") }),
 	}
 }
 
@@ -141,18 +141,18 @@ type machine struct {
 	foreign   bool
 }
 
-func (f *fortress) machines() []machine {
+func (f *secureServer) machines() []machine {
 	return []machine{
 		{name: "a stranger"},
-		{name: "a stranger with TLS", settings: f.tlsFiles("")},
-		{"the gossip key", f.tlsFiles(""), true, "FH", false},
-		{"a client's certificate", f.tlsFiles("client.dc1.consul"), true, "FH", false},
-		{"a server's certificate", f.tlsFiles("server.dc1.consul"), true, "FHBP", false},
-		{"a server of another datacenter", f.tlsFiles("server.dc2.consul"), true, "FHB", true},
+		{name: "a stranger with TLS", settings: f.tlsConfig("")},
+		{"the gossip key", f.tlsConfig(""), true, "FH", false},
+		{"a client's certificate", f.tlsConfig("client.dc1.consul"), true, "FH", false},
+		{"a server's certificate", f.tlsConfig("server.dc1.consul"), true, "FHBP", false},
+		{"a server of another datacenter", f.tlsConfig("server.dc2.consul"), true, "FHB", true},
 	}
 }
 
-func (f *fortress) dial(m machine, protocol byte) (net.Conn, error) {
+func (f *secureServer) dial(m machine, protocol byte) (net.Conn, error) {
 	cfg, _, err := config.Load([]string{"-bind=" + f.ip, "-data-dir=" + f.dir, "-hcl", m.settings + "\nnode_name = \"caller\""}, config.OS())
 	f.must(err)
 	pool := trust.Pool{Keys: func() []keyring.Key { return nil }, Members: func() []swim.Member { return nil }}
@@ -164,14 +164,14 @@ func (f *fortress) dial(m machine, protocol byte) (net.Conn, error) {
 	c, err := net.Dial("tcp", f.agent.serverAddr().String())
 	f.must(err)
 	f.Cleanup(func() { c.Close() })
-	secure, err := policy.GreetLAN(c, f.agent.serverAddr(), protocol)
+	secure, err := policy.HandshakeLAN(c, f.agent.serverAddr(), protocol)
 	if err == nil && m.settings == "" { // in plain text, a rejection only closes the connection
 		_, err = c.Read(make([]byte, 1))
 	}
 	return secure, err
 }
 
-func (f *fortress) serverPort(m machine) map[string]http.RoundTripper {
+func (f *secureServer) serverPortTransports(m machine) map[string]http.RoundTripper {
 	var http2 http.Protocols
 	http2.SetUnencryptedHTTP2(true)
 	return map[string]http.RoundTripper{
@@ -184,11 +184,11 @@ func (f *fortress) serverPort(m machine) map[string]http.RoundTripper {
 // it expects is written down here, apart from the route table.
 func TestEveryRouteOnEveryListener(t *testing.T) {
 	testdepth.SkipIfShort(t, "sends thousands of requests")
-	f := newFortress(t)
+	f := newSecureServer(t)
 	for name, via := range f.userListeners() {
-		f.walk(name, via, nil)
+		f.checkRoutes(name, via, nil)
 	}
-	own := []string{"/v1/agent/", "/v1/event/list"}
+	agentLocal := []string{"/v1/agent/", "/v1/event/list"}
 	for _, m := range f.machines() {
 		for _, protocol := range []byte("FHBP") {
 			if _, err := f.dial(m, protocol); (err == nil) != strings.Contains(m.protocols, string(protocol)) {
@@ -198,12 +198,12 @@ func TestEveryRouteOnEveryListener(t *testing.T) {
 		if m.protocols == "" {
 			continue
 		}
-		hidden := own
+		hidden := agentLocal
 		if m.foreign {
 			hidden = append(hidden, "/v1/catalog/datacenters", "/v1/coordinate/datacenters", "/internal/")
 		}
-		for name, via := range f.serverPort(m) {
-			f.walk(m.name+", "+name, via, append(hidden, "/ui/", "/debug/"))
+		for name, via := range f.serverPortTransports(m) {
+			f.checkRoutes(m.name+", "+name, via, append(hidden, "/ui/", "/debug/"))
 		}
 	}
 	if status, text := f.send(f.userListeners()["HTTP"], "GET", "/v1/kv/?keys", rootToken, ""); strings.TrimSpace(text) != `["private-key"]` {
@@ -211,10 +211,10 @@ func TestEveryRouteOnEveryListener(t *testing.T) {
 	}
 }
 
-// walk sends every method of every route with each token. The routes below the hidden
+// checkRoutes sends every method of every route with each token. The routes below the hidden
 // prefixes must not exist, even for the management token. The others must exist, and
 // show and change nothing for a token without permissions.
-func (f *fortress) walk(listener string, via http.RoundTripper, hidden []string) {
+func (f *secureServer) checkRoutes(listener string, via http.RoundTripper, hidden []string) {
 	routes := f.agent.routes.Routes()
 	for _, path := range []string{"/internal/registered/", "/internal/node/", "/internal/service/", "/ui/", "/debug/pprof/"} {
 		routes = append(routes, api.Route{Path: path, Methods: []api.Method{{Name: "GET"}}})
@@ -223,7 +223,7 @@ func (f *fortress) walk(listener string, via http.RoundTripper, hidden []string)
 	for _, route := range routes {
 		isAPI := strings.HasPrefix(route.Path, "/v1/")
 		absent := slices.ContainsFunc(hidden, func(p string) bool { return strings.HasPrefix(route.Path, p) }) || hidden == nil && !isAPI
-		tokens := []string{"", narrowToken, wrongToken}
+		tokens := []string{"", unprivilegedToken, unknownToken}
 		if absent {
 			tokens = append(tokens, rootToken)
 		} else if status, text := f.send(via, "OPTIONS", route.Path, "", ""); isAPI && status != 200 {
@@ -235,7 +235,7 @@ func (f *fortress) walk(listener string, via http.RoundTripper, hidden []string)
 		}
 		for _, method := range route.Methods {
 			for _, token := range tokens {
-				if route.Path == "/v1/acl/logout" || route.Path == "/v1/acl/token/self" && token == narrowToken {
+				if route.Path == "/v1/acl/logout" || route.Path == "/v1/acl/token/self" && token == unprivilegedToken {
 					continue // a token may read and delete itself
 				}
 				status, text := f.send(via, method.Name, path, token, "")
@@ -252,7 +252,7 @@ func (f *fortress) walk(listener string, via http.RoundTripper, hidden []string)
 	}
 }
 
-func TestUsersCannotSetTheHeadersOfAgents(t *testing.T) {
+func TestUsersCannotSetInternalHeaders(t *testing.T) {
 	r := httptest.NewRequest("GET", "/v1/kv/a", nil)
 	r.Header = http.Header{"X-Praetor-Datacenter": {"dc2"}, "X-Praetor-Keyring-Relayed": {"true"}, "X-Consul-Token": {"t"}}
 	var got http.Header

@@ -19,7 +19,7 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Stop()
-	at := netip.AddrPortFrom(a.cfg.Addresses.Bind, uint16(a.cfg.Ports.SerfLAN))
+	addr := netip.AddrPortFrom(a.cfg.Addresses.Bind, uint16(a.cfg.Ports.SerfLAN))
 	count := func(reason string) float64 {
 		for _, g := range (agentAPI{a, a.services}).Metrics().Gauges {
 			if g.Name == "consul.gossip.dropped."+reason && g.Labels["pool"] == "lan" {
@@ -29,34 +29,34 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 		t.Fatalf("no count of %s", reason)
 		return 0
 	}
-	udp := func(b []byte) {
-		c, err := net.Dial("udp", at.String())
+	sendUDP := func(b []byte) {
+		c, err := net.Dial("udp", addr.String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
 		c.Write(b)
 	}
-	tcp := func(b []byte) {
-		c, err := net.Dial("tcp", at.String())
+	sendTCP := func(b []byte) {
+		c, err := net.Dial("tcp", addr.String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
 		c.Write(b)
-		c.SetReadDeadline(time.Now().Add(hang))
+		c.SetReadDeadline(time.Now().Add(waitTimeout))
 		c.Read(make([]byte, 1)) // until it is refused
 	}
 	for _, c := range []struct {
 		reason string
 		send   func()
 	}{
-		{"malformed", func() { udp([]byte("\x01garbage")) }},
-		{"malformed", func() { tcp(wire.AppendFrame(nil, []byte("\x01garbage"))) }},
-		{"oversized", func() { udp(make([]byte, 32<<10)) }},
-		{"oversized", func() { tcp(binary.BigEndian.AppendUint32(nil, 1<<31)) }},
-		{"version", func() { udp([]byte("\x09\x00\x00\x00\x00\x00")) }},
-		{"label", func() { udp(strangersPacket(t, at)) }},
+		{"malformed", func() { sendUDP([]byte("\x01garbage")) }},
+		{"malformed", func() { sendTCP(wire.AppendFrame(nil, []byte("\x01garbage"))) }},
+		{"oversized", func() { sendUDP(make([]byte, 32<<10)) }},
+		{"oversized", func() { sendTCP(binary.BigEndian.AppendUint32(nil, 1<<31)) }},
+		{"version", func() { sendUDP([]byte("\x09\x00\x00\x00\x00\x00")) }},
+		{"label", func() { sendUDP(foreignPacket(t, addr)) }},
 	} {
 		before := count(c.reason)
 		c.send()
@@ -64,9 +64,9 @@ func TestDroppedGossipIsCountedByReason(t *testing.T) {
 	}
 }
 
-// strangersPacket returns a datagram to the given address from a member of
+// foreignPacket returns a datagram to the given address from a member of
 // another group.
-func strangersPacket(t *testing.T, to netip.AddrPort) []byte {
+func foreignPacket(t *testing.T, to netip.AddrPort) []byte {
 	cfg := swim.DefaultLAN()
 	cfg.Name, cfg.ID, cfg.Label, cfg.Rand = "stranger", "id", "another", entropy.Source{}.NewRand()
 	cfg.Addr = netip.MustParseAddrPort("127.0.0.1:1")

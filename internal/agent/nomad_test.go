@@ -7,7 +7,7 @@ import (
 )
 
 // Nomad logs a warning at every start for each of these that is missing.
-func TestSelfHasWhatNomadReads(t *testing.T) {
+func TestSelfIncludesFieldsForNomad(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 
 // Encryption adds some bytes to a message, so the message itself must be
 // shorter.
-func TestEncryptedDatagramsHaveTheSizeOfOthers(t *testing.T) {
+func TestPacketSizeAllowsForEncryptionOverhead(t *testing.T) {
 	key, err := keyring.NewKey(make([]byte, 16))
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func TestEncryptedDatagramsHaveTheSizeOfOthers(t *testing.T) {
 		}
 		return (&Agent{cfg: new(config.Config), guard: guard}).gossipConfig().PacketSize
 	}
-	if clear, sealed := size(keyring.Key{}), size(key); clear-sealed != keyring.Overhead {
-		t.Errorf("a message has %d bytes in the clear and %d encrypted, which takes %d more", clear, sealed, keyring.Overhead)
+	if plain, encrypted := size(keyring.Key{}), size(key); plain-encrypted != keyring.Overhead {
+		t.Errorf("a message has %d bytes in the clear and %d encrypted, which takes %d more", plain, encrypted, keyring.Overhead)
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"praetor/swim"
 )
 
-// strictest is the strictest security settings among the other servers. An agent
+// securitySettings is the strictest security settings among the other servers. An agent
 // stores them, because after a restart it may not hear of any server for a while.
-type strictest struct {
+type securitySettings struct {
 	ACL     strictness
 	Demands string // see trust.TagDemands
 }
@@ -37,48 +37,48 @@ const (
 
 var strictnessOf = map[string]strictness{"off": aclOff, "": aclUnknown, "allow": aclAllow, "deny": aclDeny}
 
-// fileStrictest keeps a strictest in the data directory.
-const fileStrictest = "server-settings.json"
+// filePeerSettings keeps a strictest in the data directory.
+const filePeerSettings = "server-settings.json"
 
 // peerSettings holds the current strictest.
 type peerSettings struct {
 	current atomic.Value
-	stored  strictest
+	stored  securitySettings
 	changed chan struct{}
 }
 
-func (p *peerSettings) get() strictest {
-	s, _ := p.current.Load().(strictest)
+func (p *peerSettings) get() securitySettings {
+	s, _ := p.current.Load().(securitySettings)
 	return s
 }
 
 func (a *Agent) readPeerSettings() error {
 	a.peers.changed = make(chan struct{}, 1)
-	text, err := os.ReadFile(a.data.file(fileStrictest))
+	text, err := os.ReadFile(a.data.file(filePeerSettings))
 	if err == nil {
 		err = json.Unmarshal(text, &a.peers.stored)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the servers' security settings from %s: %w; remove the file, and the agent learns them again", a.data.file(fileStrictest), err)
+		return fmt.Errorf("read the servers' security settings from %s: %w; remove the file, and the agent learns them again", a.data.file(filePeerSettings), err)
 	}
 	a.applyPeerSettings(a.peers.stored)
 	return nil
 }
 
-// notePeers is called on the pool's loop when the members have changed. While no other
+// updatePeerSettings is called on the pool's loop when the members have changed. While no other
 // server is known, the last settings stay in force, unless there is no other server.
-func (a *Agent) notePeers(members []swim.Member) {
-	var s strictest
-	var letters []byte
+func (a *Agent) updatePeerSettings(members []swim.Member) {
+	var s securitySettings
+	var requirements []byte
 	known := false
 	for _, m := range members {
 		if m.Tags[roster.TagRole] == roster.RoleServer && m.ID != a.id && !m.State.Gone() && m.Tags[tagACL] != aclUnset {
 			known, s.ACL = true, max(s.ACL, strictnessOf[m.Tags[tagACL]])
-			letters = append(letters, m.Tags[trust.TagDemands]...)
+			requirements = append(requirements, m.Tags[trust.TagDemands]...)
 		}
 	}
-	slices.Sort(letters)
-	if s.Demands = string(slices.Compact(letters)); s != a.peers.get() && (known || a.isOnlyServer()) {
+	slices.Sort(requirements)
+	if s.Demands = string(slices.Compact(requirements)); s != a.peers.get() && (known || a.isOnlyServer()) {
 		a.applyPeerSettings(s)
 	}
 }
@@ -87,11 +87,11 @@ func (a *Agent) isOnlyServer() bool {
 	if a.server == nil {
 		return false
 	}
-	c := a.server.driver.server.Status().Config
+	c := a.server.driver.core.Status().Config
 	return len(c.Voters)+len(c.Learners) == 1 && c.IsVoter(raft.NodeID(a.id))
 }
 
-func (a *Agent) applyPeerSettings(s strictest) {
+func (a *Agent) applyPeerSettings(s securitySettings) {
 	if s.ACL == aclDeny && !a.serversDeny() && a.aclTag() != "deny" && (a.cfg.ACL.Enabled || a.adoptsACLs()) {
 		a.log.Warn("acl: a server has default_policy deny, so this agent denies by default too; give it the same acl settings, or -secure")
 	}
@@ -117,7 +117,7 @@ func (a *Agent) storePeerSettings(ctx context.Context) {
 		}
 		if s := a.peers.get(); s != a.peers.stored {
 			text, _ := json.Marshal(s) // a number and a string always encode
-			if err := durable.Replace(a.data.file(fileStrictest), text); err != nil {
+			if err := durable.Replace(a.data.file(filePeerSettings), text); err != nil {
 				a.log.Warn("agent: cannot store the servers' security settings", "error", err)
 				continue
 			}

@@ -10,14 +10,14 @@ import (
 
 // withProfiles adds the profiles of Go to the API. They tell much about the
 // agent and cost it time, so they must be turned on with enable_debug.
-func withProfiles(on func() bool, may func(*http.Request) error, api http.Handler) http.Handler {
+func withProfiles(enabled func() bool, authorize func(*http.Request) error, api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		name, ok := strings.CutPrefix(r.URL.Path, "/debug/pprof/")
-		if !ok || !on() {
+		if !ok || !enabled() {
 			api.ServeHTTP(w, r)
 			return
 		}
-		if err := may(r); err != nil {
+		if err := authorize(r); err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}

@@ -40,7 +40,7 @@ type Recovery struct {
 func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
 	d := &dataDir{path: path, log: log}
 	if !d.hasLog() {
-		return nil, cmp.Or(d.refuseConsulLog(), fmt.Errorf("%s is not the data directory of a server: there is no log in it", path))
+		return nil, cmp.Or(d.rejectConsulLog(), fmt.Errorf("%s is not the data directory of a server: there is no log in it", path))
 	}
 	r := &Recovery{data: d}
 	if locked, err := lockDataDir(path, log, os.O_RDONLY); err == nil {
@@ -71,11 +71,11 @@ func OpenRecovery(path string, log LogDisk) (_ *Recovery, err error) {
 	return r, err
 }
 
-// Alone asks this server to become the only voter of its cluster at its next
+// MakeSoleVoter asks this server to become the only voter of its cluster at its next
 // start. The request is a peers.json, which is durable when Alone returns.
-func (r *Recovery) Alone() error {
+func (r *Recovery) MakeSoleVoter() error {
 	self, _ := r.Members.Peer(r.ID) // the log may not list this server; its address is not needed
-	b, err := json.Marshal([]listedPeer{{ID: string(r.ID), Address: self.Addr}})
+	b, err := json.Marshal([]peersFileEntry{{ID: string(r.ID), Address: self.Addr}})
 	path := r.data.file("raft", filePeers)
 	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o700), durable.Replace(path, b)); err != nil {
 		return err
@@ -96,7 +96,7 @@ func (r *Recovery) Save(w io.Writer) (err error) {
 	if err != nil {
 		return err
 	}
-	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.Shown()), Index: v.Shown(), Term: v.Term, Version: archive.OwnVersion}
+	meta := archive.Meta{ID: fmt.Sprintf("%d-%d", v.Term, v.ClientIndex()), Index: v.ClientIndex(), Term: v.Term, Version: archive.OwnVersion}
 	return archive.Write(w, meta, func(w io.Writer) error { return state.SaveState(w, v) })
 }
 
@@ -122,14 +122,14 @@ func (a *serverAgent) readPeersFile(s raft.Stored) (*server.Recovery, error) {
 		}
 		return nil, nil
 	}
-	old, e := raft.StoredConfiguration(s)
-	if err == nil && errors.Is(e, raft.ErrNoConfiguration) { // a new server to which the file was copied
+	old, configErr := raft.StoredConfiguration(s)
+	if err == nil && errors.Is(configErr, raft.ErrNoConfiguration) { // a new server to which the file was copied
 		a.log.Warn("agent: this server has no log to recover, so it ignores " + path)
 		a.retirePeersFile(server.RecoveryIgnored)
 		return nil, nil
 	}
 	var members raft.Configuration
-	if err = cmp.Or(err, e); err == nil {
+	if err = cmp.Or(err, configErr); err == nil {
 		members, err = parsePeers(b, raft.Peer{ID: raft.NodeID(a.id), Addr: a.serverAddr().String()}, old)
 	}
 	if err != nil {
@@ -148,8 +148,8 @@ func (a *serverAgent) retirePeersFile(outcome server.RecoveryOutcome) {
 	if err := errors.Join(os.Rename(path, path+suffix), durable.SyncDir(filepath.Dir(path))); err != nil {
 		a.log.Error("agent: remove "+path+", or the next start will try another recovery", "error", err)
 	}
-	if a.others != nil && a.others.binder != nil {
-		a.others.binder.look() // tells the other datacenters of the new epoch
+	if a.datacenters != nil && a.datacenters.binder != nil {
+		a.datacenters.binder.requestRound() // tells the other datacenters of the new epoch
 	}
 }
 
@@ -157,9 +157,9 @@ func (a *serverAgent) retirePeersFile(outcome server.RecoveryOutcome) {
 // raft.ErrDiverged. While it exists, the server starts only to recover.
 const fileDiverged = "diverged.txt"
 
-// noteDivergence keeps a server that stops with raft.ErrDiverged from starting again,
+// recordDivergence keeps a server that stops with raft.ErrDiverged from starting again,
 // and adds to the error what the operator must do. It is called on the driver's loop.
-func (a *serverAgent) noteDivergence(err error) error {
+func (a *serverAgent) recordDivergence(err error) error {
 	if !errors.Is(err, raft.ErrDiverged) || a.data == nil {
 		return err
 	}
@@ -191,11 +191,11 @@ func (a *Agent) divergenceError(reason string) error {
 This server has stopped and has kept its log. To save its data, run
     praetor operator raft recover -data-dir=%s -save=%s-diverged.snap
 Then, to rejoin the cluster, remove the directory %s and start the server again.
-If this server's history is the one to keep, read %s`, reason, a.data.file(), a.cfg.Node.Name, a.data.file("raft"), recoverPage)
+If this server's history is the one to keep, read %s`, reason, a.data.file(), a.cfg.Node.Name, a.data.file("raft"), recoveryDocs)
 }
 
-// listedPeer is an element of peers.json.
-type listedPeer struct {
+// peersFileEntry is an element of peers.json.
+type peersFileEntry struct {
 	ID       string `json:"id"`
 	Address  string `json:"address"`
 	NonVoter bool   `json:"non_voter"`
@@ -208,7 +208,7 @@ type listedPeer struct {
 // A server that is not in the old configuration has no data yet. It gets its
 // vote once it has caught up.
 func parsePeers(b []byte, self raft.Peer, old raft.Configuration) (c raft.Configuration, err error) {
-	var list []listedPeer
+	var list []peersFileEntry
 	var addrs []string
 	if json.Unmarshal(b, &addrs) == nil {
 		for _, addr := range addrs {

@@ -8,7 +8,7 @@ import (
 )
 
 // Consul's operators write peers.json by hand, in one of two forms.
-func TestParsePeersReadsBothFormsOfConsul(t *testing.T) {
+func TestParsePeersAcceptsBothConsulFormats(t *testing.T) {
 	self := raft.Peer{ID: "a", Addr: "10.0.0.1:8300"}
 	old := raft.Configuration{Voters: []raft.Peer{self, {ID: "b", Addr: "10.0.0.2:8300"}, {ID: "c", Addr: "10.0.0.3:8300"}}}
 	for _, c := range []struct{ file, want string }{

@@ -26,19 +26,19 @@ func (a *Agent) catalogNode() catalog.Node {
 // it. If there is no room for that, it is left out.
 func (a *Agent) nodeMeta() map[string]string {
 	meta := map[string]string{"consul-network-segment": "", "consul-version": a.opts.Version}
-	own := a.current().Node.Meta
-	if len(own)+len(meta) > catalog.MaxMeta {
-		return own
+	configured := a.currentConfig().Node.Meta
+	if len(configured)+len(meta) > catalog.MaxMeta {
+		return configured
 	}
-	maps.Copy(meta, own)
+	maps.Copy(meta, configured)
 	return meta
 }
 
-// current returns the configuration in force. Read reloadable settings from it;
+// currentConfig returns the configuration in force. Read reloadable settings from it;
 // a.cfg stays as it was at the start.
-func (a *Agent) current() *config.Config { return cmp.Or(a.reloaded.Load(), a.cfg) }
+func (a *Agent) currentConfig() *config.Config { return cmp.Or(a.reloaded.Load(), a.cfg) }
 
-func (a *Agent) connsPerClient() int { return a.current().Limits.HTTPConns }
+func (a *Agent) connsPerClient() int { return a.currentConfig().Limits.HTTPConns }
 
 // Reload reads the configuration again and applies the reloadable settings. It logs
 // its errors, and the changes that need a restart.
@@ -66,7 +66,7 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 		err = a.checkDNS(next.DNS)
 	}
 	if err == nil {
-		if running := a.current().TLS; automatic && !running.SameTrust(next.TLS) {
+		if running := a.currentConfig().TLS; automatic && !running.SameTrust(next.TLS) {
 			next.TLS = running
 			warnings = append(warnings, "the TLS settings stay as they were: auto_reload_config does not change verify_*, ca_file, ca_path or auto_encrypt; run 'praetor reload'")
 		}
@@ -76,12 +76,12 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 		a.log.Error("agent: reload failed, all stays as it was", "error", err)
 		return nil, err
 	}
-	merged, more := config.Reload(a.current(), next)
-	for _, w := range append(warnings, more...) {
+	merged, mergeWarnings := config.Reload(a.currentConfig(), next)
+	for _, w := range append(warnings, mergeWarnings...) {
 		a.log.Warn("agent: " + w)
 	}
 	a.reloaded.Store(merged)
-	unusable, err := a.apply(ctx, merged)
+	unusable, err := a.applyConfig(ctx, merged)
 	if err != nil {
 		a.log.Error("agent: reload was applied only in part", "error", err)
 		return nil, err
@@ -99,19 +99,19 @@ func (a *Agent) reload(ctx context.Context, automatic bool) (report []string, er
 	return report, nil
 }
 
-// apply passes the reloadable settings to the parts that keep a copy of them. One
+// applyConfig passes the reloadable settings to the parts that keep a copy of them. One
 // part's error does not keep the others from getting theirs.
-func (a *Agent) apply(ctx context.Context, next *config.Config) (unusable []error, err error) {
+func (a *Agent) applyConfig(ctx context.Context, next *config.Config) (unusable []error, err error) {
 	errs := []error{a.tokens.Configure(next.ACL.Tokens)}
 	if a.server != nil {
 		a.server.refreshTags(ctx)
 		errs = append(errs, a.server.driver.Call(ctx, func(time.Duration) {
-			if err := a.server.driver.server.Tune(tuning(next.Raft)); err != nil {
+			if err := a.server.driver.core.Tune(reloadableConfig(next.Raft)); err != nil {
 				a.log.Error("agent: the Raft settings stay as they were", "error", err)
 			}
 		}))
 	}
-	a.routes.SetRates(rates(next.Limits.Rate))
+	a.routes.SetRates(rateLimits(next.Limits.Rate))
 	a.lookups.Configure(a.lookupConfig())
 	for _, s := range a.dns {
 		errs = append(errs, s.Configure(a.dnsConfig(next.DNS)))

@@ -28,19 +28,19 @@ func (a *serverAgent) adoptExternalNodes(ctx context.Context) {
 // relabelNodes is one pass of adoptExternalNodes, and reports whether it succeeded.
 // Check-and-set keeps it from undoing a concurrent registration.
 func (a *serverAgent) relabelNodes(ctx context.Context) bool {
-	s, here := a.driver.View().Catalog, a.cfg.Node.Datacenter
+	s, dc := a.driver.View().Catalog, a.cfg.Node.Datacenter
 	nodes, _ := s.Nodes(nil)
 	var ops []state.Operation
 	for _, n := range nodes {
-		if n.Datacenter != here && n.Datacenter != "" && s.Check(n.Node, catalog.SerfHealth) == nil {
+		if n.Datacenter != dc && n.Datacenter != "" && s.Check(n.Node, catalog.SerfHealth) == nil {
 			row := &catalog.Registration{Node: *n}
-			row.Node.Datacenter = here
+			row.Node.Datacenter = dc
 			ops = append(ops, state.Operation{Verb: state.VerbCAS, Index: n.ModifyIndex, Row: row})
 		}
 	}
-	const batch = 16 // nodes with the most metadata still fit into one command
-	for some := range slices.Chunk(ops, batch) {
-		if res, err := a.driver.Write(ctx, state.TxnCommand(some)); err != nil || !res.OK {
+	const batchSize = 16 // nodes with the most metadata still fit into one command
+	for batch := range slices.Chunk(ops, batchSize) {
+		if res, err := a.driver.Write(ctx, state.TxnCommand(batch)); err != nil || !res.OK {
 			return false
 		}
 	}

@@ -22,17 +22,17 @@ import (
 	"praetor/internal/local"
 )
 
-// home is the network of the servers that this process starts. It is always the
+// testNetwork is the network of the servers that this process starts. It is always the
 // same, so a test notices if a stopped server has left a port open.
-var home = sync.OnceValues(func() (string, error) {
-	prefix, _, err := loopback.Take()
+var testNetwork = sync.OnceValues(func() (string, error) {
+	prefix, _, err := loopback.Acquire()
 	return prefix, err
 })
 
 // startServer starts a server in this process.
-func startServer(t *testing.T, dir string, change ...func(*config.Config)) (*Agent, error) {
+func startServer(t *testing.T, dir string, options ...func(*config.Config)) (*Agent, error) {
 	t.Helper()
-	network, err := home()
+	network, err := testNetwork()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func startServer(t *testing.T, dir string, change ...func(*config.Config)) (*Age
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range change {
+	for _, f := range options {
 		f(cfg)
 	}
 	return Start(Options{Config: cfg, Version: "test", Log: slog.New(slog.DiscardHandler)})
@@ -49,7 +49,7 @@ func startServer(t *testing.T, dir string, change ...func(*config.Config)) (*Age
 
 // Stop must release everything that Start took, so that the same process can
 // start the agent again. A start that fails must leave nothing behind.
-func TestAServerCanRestartInTheSameProcess(t *testing.T) {
+func TestServerRestartsInSameProcess(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 {
 		a, err := startServer(t, dir)
@@ -74,7 +74,7 @@ func TestAServerCanRestartInTheSameProcess(t *testing.T) {
 
 // A server that starts in a directory of Consul would lead a cluster without
 // keys, while all keys are still in the file beside its log.
-func TestTheDirectoryOfAConsulServerIsRefused(t *testing.T) {
+func TestConsulDataDirIsRejected(t *testing.T) {
 	for _, name := range []string{"raft.db", "wal"} {
 		dir := t.TempDir()
 		if err := os.MkdirAll(filepath.Join(dir, "raft", name), 0o700); err != nil {
@@ -94,13 +94,13 @@ func TestTheDirectoryOfAConsulServerIsRefused(t *testing.T) {
 // restart" (Consul's API, agent/maintenance). This holds for the node and for
 // all services, wherever they were defined. Maintenance ends when a client ends
 // it, or with the service.
-func TestMaintenanceSurvivesARestart(t *testing.T) {
+func TestMaintenanceSurvivesRestart(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
 	fromFile := func(c *config.Config) {
 		c.Definitions.Services = []local.Service{{Spec: catalog.Service{Service: "db"}}}
 	}
 	var a *Agent
-	again := func() (maintained []string) {
+	restart := func() (inMaintenance []string) {
 		t.Helper()
 		if a != nil {
 			a.Stop()
@@ -111,11 +111,11 @@ func TestMaintenanceSurvivesARestart(t *testing.T) {
 		}
 		for _, c := range a.services.Checks() {
 			if c.Status == catalog.Critical {
-				maintained = append(maintained, c.CheckID)
+				inMaintenance = append(inMaintenance, c.CheckID)
 			}
 		}
-		slices.Sort(maintained)
-		return maintained
+		slices.Sort(inMaintenance)
+		return inMaintenance
 	}
 	must := func(err error) {
 		t.Helper()
@@ -123,18 +123,18 @@ func TestMaintenanceSurvivesARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	again()
+	restart()
 	must(a.services.RegisterService(ctx, api.ServiceDefinition{Name: "web"}, false))
 	for _, service := range []string{"", "db", "web"} {
 		must(a.services.Maintenance(ctx, service, true, "a new disk"))
 	}
-	if got, want := again(), []string{"_node_maintenance", "_service_maintenance:db", "_service_maintenance:web"}; !slices.Equal(got, want) {
+	if got, want := restart(), []string{"_node_maintenance", "_service_maintenance:db", "_service_maintenance:web"}; !slices.Equal(got, want) {
 		t.Errorf("after a restart %q, want %q", got, want)
 	}
 	must(a.services.Maintenance(ctx, "", false, ""))
 	must(a.services.DeregisterService(ctx, "web"))
 	must(a.services.RegisterService(ctx, api.ServiceDefinition{Name: "web"}, false))
-	if got, want := again(), []string{"_service_maintenance:db"}; !slices.Equal(got, want) {
+	if got, want := restart(), []string{"_service_maintenance:db"}; !slices.Equal(got, want) {
 		t.Errorf("after its end %q, want %q", got, want)
 	}
 	a.Stop()
@@ -143,7 +143,7 @@ func TestMaintenanceSurvivesARestart(t *testing.T) {
 // A service is registered as passing and then reports that it is not. A restart
 // of its agent must not turn it passing again. This also holds for a TTL check
 // from a file.
-func TestReportedStatusSurvivesARestart(t *testing.T) {
+func TestReportedStatusSurvivesRestart(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
 	ttl := local.Probe{Kind: local.KindTTL, TTL: time.Hour}
 	start := func() agentAPI {
@@ -158,7 +158,7 @@ func TestReportedStatusSurvivesARestart(t *testing.T) {
 	}
 	// until waits until the catalog has these checks, in the order of their
 	// IDs.
-	until := func(h agentAPI, want ...string) {
+	waitForChecks := func(h agentAPI, want ...string) {
 		t.Helper()
 		var got []string
 		for index := "0"; !slices.Equal(got, want); {
@@ -193,19 +193,19 @@ func TestReportedStatusSurvivesARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	until(h, "file warning", "http warning")
+	waitForChecks(h, "file warning", "http warning")
 	h.Stop()
 	h = start()
 	defer h.Stop()
 	register(h, "new") // it is written together with what else differs
-	until(h, "file warning", "http warning", "new passing")
+	waitForChecks(h, "file warning", "http warning", "new passing")
 }
 
 // After a restart, everything that was registered over HTTP must be there
 // again, and nothing that was removed. A check that came back would take its
 // service out of discovery. Without a check, a sick service would count as
 // healthy.
-func TestChecksSurviveARestart(t *testing.T) {
+func TestChecksSurviveRestart(t *testing.T) {
 	dir, ctx := t.TempDir(), context.Background()
 	start := func() agentAPI {
 		t.Helper()
@@ -220,18 +220,18 @@ func TestChecksSurviveARestart(t *testing.T) {
 	check := func(id, service string) api.CheckDefinition {
 		return api.CheckDefinition{ID: id, ServiceID: service, Schedule: api.Schedule{TTL: api.Duration(time.Minute)}}
 	}
-	bare, checked := api.ServiceDefinition{Name: "web"}, api.ServiceDefinition{Name: "web", Checks: []api.CheckDefinition{check("own", "")}}
+	bare, withCheck := api.ServiceDefinition{Name: "web"}, api.ServiceDefinition{Name: "web", Checks: []api.CheckDefinition{check("own", "")}}
 	h := start()
 	for _, test := range []struct {
 		name string
 		do   func() error
 		want []string
 	}{
-		{"registered with its service", func() error { return h.RegisterService(ctx, checked, false) }, []string{"own"}},
+		{"registered with its service", func() error { return h.RegisterService(ctx, withCheck, false) }, []string{"own"}},
 		{"its service is registered again without it", func() error { return h.RegisterService(ctx, bare, false) }, []string{"own"}},
 		{"registered alone", func() error { return h.RegisterCheck(ctx, check("queue", "web")) }, []string{"own", "queue"}},
 		{"deregistered alone", func() error { return h.DeregisterCheck(ctx, "own") }, []string{"queue"}},
-		{"replaced", func() error { return h.RegisterService(ctx, checked, true) }, []string{"own"}},
+		{"replaced", func() error { return h.RegisterService(ctx, withCheck, true) }, []string{"own"}},
 		{"deregistered with its service", func() error {
 			return errors.Join(h.DeregisterService(ctx, "web"), h.RegisterService(ctx, bare, false))
 		}, nil},

@@ -10,12 +10,12 @@ import (
 )
 
 // Consul 1.21 saved the backup while web1, the only node with the service web, was down.
-func TestANodeThatHadFailedInConsulStaysUnhealthyUntilItsAgentJoins(t *testing.T) {
+func TestImportedFailedNodeStaysUnhealthyUntilAgentJoins(t *testing.T) {
 	backup, err := os.ReadFile("testdata/consul-failed-node.snap")
 	if err != nil {
 		t.Fatal(err)
 	}
-	inMemCluster(t, "import", func(c *memCluster) {
+	runMemCluster(t, "import", func(c *memCluster) {
 		c.must(c.do(1, "PUT", "/v1/snapshot", string(backup)))
 		<-time.After(5 * time.Minute) // in virtual time
 		if c.do(1, "DNS", "web.service.consul.", "") == nil {
@@ -23,15 +23,15 @@ func TestANodeThatHadFailedInConsulStaysUnhealthyUntilItsAgentJoins(t *testing.T
 		}
 		c.flags = append(c.flags, "-node=web1")
 		c.start(memClient, "-retry-join=127.0.0.1", "-hcl", `service { name = "web", port = 80 }`)
-		if took, _ := c.until(1, "DNS", "web.service.consul.", ""); took > 10*time.Second {
+		if took, _ := c.retry(1, "DNS", "web.service.consul.", ""); took > 10*time.Second {
 			c.t.Errorf("the node became healthy %v after its agent started", took)
 		}
 	})
 }
 
-func TestExternalNodesGetTheNameOfARenamedDatacenter(t *testing.T) {
-	inMemCluster(t, "rename", func(c *memCluster) {
-		leader, _ := c.roles()
+func TestExternalNodesFollowDatacenterRename(t *testing.T) {
+	runMemCluster(t, "rename", func(c *memCluster) {
+		leader, _ := c.leaderAndFollower()
 		d := c.agents[leader].server.driver
 		_, err := d.Write(c.t.Context(), state.RegisterCommand(catalog.Registration{
 			Node:    catalog.Node{Node: "db", Address: "192.0.2.1", Datacenter: "former", Meta: map[string]string{"rack": "a"}},

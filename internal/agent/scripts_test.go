@@ -18,9 +18,9 @@ import (
 // another spelling, or the catalog.
 func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 	for _, c := range []struct {
-		name   string
-		checks config.Checks
-		may    bool
+		name    string
+		checks  config.Checks
+		allowed bool
 	}{
 		{"nothing said", config.Checks{}, false},
 		{"enable_local_script_checks", config.Checks{LocalScripts: true}, false},
@@ -34,8 +34,8 @@ func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer a.Stop()
-			mark := filepath.Join(t.TempDir(), "ran")
-			script := fmt.Sprintf(`["touch", %q]`, mark)
+			marker := filepath.Join(t.TempDir(), "ran")
+			script := fmt.Sprintf(`["touch", %q]`, marker)
 			put := func(path, body string) int {
 				w := httptest.NewRecorder()
 				a.api.ServeHTTP(w, httptest.NewRequest("PUT", path, strings.NewReader(body)))
@@ -48,18 +48,18 @@ func TestScriptsOverHTTPMustBeEnabled(t *testing.T) {
 				"/v1/agent/service/register":  `{"Name": "s", "Check": {"args": ` + script + `, "Interval": "1h"}}`,
 				"/v1/agent/service/register?": `{"Name": "u", "Checks": [{"TTL": "1h"}, {"Args": ` + script + `, "Interval": "1h"}]}`,
 			} {
-				if status := put(path, body); (status == http.StatusOK) != c.may || !c.may && status != http.StatusBadRequest {
-					t.Errorf("%s %s: %d, want it taken: %v", path, body, status, c.may)
+				if status := put(path, body); (status == http.StatusOK) != c.allowed || !c.allowed && status != http.StatusBadRequest {
+					t.Errorf("%s %s: %d, want it taken: %v", path, body, status, c.allowed)
 				}
 			}
-			if c.may {
+			if c.allowed {
 				return
 			}
 			put("/v1/catalog/register", `{"Node": "again", "Address": "127.0.0.1", "Check": {"Name": "e", "Definition": {"Args": `+script+`, "IntervalDuration": "1s"}}}`)
 			if n := len(a.services.Checks()) + len(a.services.Services()); n != 0 {
 				t.Errorf("%d things were registered nevertheless", n)
 			}
-			if _, err := os.Stat(mark); !os.IsNotExist(err) {
+			if _, err := os.Stat(marker); !os.IsNotExist(err) {
 				t.Errorf("the script has run: %v", err)
 			}
 		})

@@ -30,9 +30,9 @@ func (h agentAPI) Metrics() api.Metrics {
 		m.Gauges = append(m.Gauges, poolGauges(h.server.wan, "wan")...)
 	}
 	for i, s := range h.dns {
-		at := map[string]string{"address": h.cfg.DNSListen()[i].String()}
-		m.Samples = append(m.Samples, api.Times("consul.dns.domain_query", s.Times(), at))
-		m.Counters = append(m.Counters, api.Count("consul.dns.shed", s.Shed(), at))
+		labels := map[string]string{"address": h.cfg.DNSListen()[i].String()}
+		m.Samples = append(m.Samples, api.Times("consul.dns.domain_query", s.Times(), labels))
+		m.Counters = append(m.Counters, api.Count("consul.dns.shed", s.Shed(), labels))
 	}
 	h.forwardMetrics(&m)
 	h.tlsMetrics(&m)
@@ -40,21 +40,21 @@ func (h agentAPI) Metrics() api.Metrics {
 		return m
 	}
 	h.clusterMetrics(&m)
-	gauge("consul.datacenters", float64(len(h.server.others.Names())))
-	st := h.server.driver.server.Status()
+	gauge("consul.datacenters", float64(len(h.server.datacenters.Names())))
+	st := h.server.driver.core.Status()
 	gauge("consul.raft.term", float64(st.Term))
 	gauge("consul.raft.commit_index", float64(st.Commit))
 	gauge("consul.raft.applied_index", float64(st.Applied))
 	gauge("consul.raft.last_index", float64(st.Last))
 	gauge("consul.raft.peers", float64(len(st.Config.Voters)))
 	gauge("consul.server.isLeader", map[bool]float64{true: 1}[st.Leading])
-	gauge("consul.raft.leader.lastContact", float64(h.server.driver.server.LastContact(h.server.driver.Now()).Milliseconds()))
-	kv := h.server.driver.server.View().KV
+	gauge("consul.raft.leader.lastContact", float64(h.server.driver.core.LastContact(h.server.driver.Now()).Milliseconds()))
+	kv := h.server.driver.core.View().KV
 	sessions, _ := kv.Sessions(nil)
 	gauge("consul.session_ttl.active", float64(len(sessions)))
 	gauge("consul.kvs.tombstones", float64(kv.Tombstones()))
-	h.server.driver.meters.Report(&m)
-	h.server.others.measure(&m)
+	h.server.driver.metrics.Report(&m)
+	h.server.datacenters.addMetrics(&m)
 	return m
 }
 
@@ -63,7 +63,7 @@ func poolGauges(p *gossip.Pool, name string) []api.Gauge {
 	if err != nil {
 		return nil // the agent is stopping
 	}
-	alive, all := live(p.Members())
+	alive, all := countMembers(p.Members())
 	pool := map[string]string{"pool": name}
 	return append(telemetry.GossipGauges(name, st, p.Guard.Dropped()),
 		api.Gauge{Name: "consul.gossip.members", Value: float64(all), Labels: pool},
@@ -72,7 +72,7 @@ func poolGauges(p *gossip.Pool, name string) []api.Gauge {
 
 // Self implements api.Agent.
 func (h agentAPI) Self() api.Self {
-	c := h.current()
+	c := h.currentConfig()
 	self := api.Self{
 		Config: api.SelfConfig{
 			Datacenter: c.Node.Datacenter, PrimaryDatacenter: c.ACL.Primary, NodeName: c.Node.Name, NodeID: h.id,
@@ -82,8 +82,8 @@ func (h agentAPI) Self() api.Self {
 		Stats:       h.stats(),
 	}
 	self.Meta = c.Node.Meta
-	if place, ok, err := h.lan.Coordinate(context.Background()); ok && err == nil {
-		self.Coord = &place
+	if coord, ok, err := h.lan.Coordinate(context.Background()); ok && err == nil {
+		self.Coord = &coord
 	}
 	for _, m := range h.lan.Members() {
 		if m.Name == c.Node.Name {
@@ -122,26 +122,26 @@ func debugConfig(c *config.Config) map[string]any {
 	}
 }
 
-func redactedList(list []string) (shown []string) {
+func redactedList(list []string) (redacted []string) {
 	for _, s := range list {
-		shown = append(shown, redact.Text(s))
+		redacted = append(redacted, redact.Text(s))
 	}
-	return shown
+	return redacted
 }
 
 func redactedHeaders(headers map[string]string) map[string]string {
-	shown := maps.Clone(headers)
+	redacted := maps.Clone(headers)
 	for name, value := range headers {
-		if shown[name] = redact.Strict(value); redact.Name(name) {
-			shown[name] = redact.Mask
+		if redacted[name] = redact.Strict(value); redact.IsSecretName(name) {
+			redacted[name] = redact.Mask
 		}
 	}
-	return shown
+	return redacted
 }
 
 // stats returns the groups that `praetor info` prints.
 func (h agentAPI) stats() map[string]map[string]string {
-	groups := map[string]map[string]string{
+	sections := map[string]map[string]string{
 		"build":    {"version": h.opts.Version, "revision": ""},
 		"agent":    {"services": strconv.Itoa(len(h.Services())), "checks": strconv.Itoa(len(h.Checks()))},
 		"serf_lan": poolStats(h.lan),
@@ -152,49 +152,49 @@ func (h agentAPI) stats() map[string]map[string]string {
 		"consul": {"server": strconv.FormatBool(h.cfg.Server.Enabled), "acl": "disabled"},
 	}
 	if h.cfg.ACL.Enabled {
-		groups["consul"]["acl"] = "enabled"
+		sections["consul"]["acl"] = "enabled"
 	}
 	if h.server == nil {
 		_, servers := h.client.remote.Servers()
-		groups["consul"]["known_servers"] = strconv.Itoa(len(servers))
-		return groups
+		sections["consul"]["known_servers"] = strconv.Itoa(len(servers))
+		return sections
 	}
-	groups["consul"]["bootstrap"] = strconv.FormatBool(h.cfg.Server.Expect == 1)
+	sections["consul"]["bootstrap"] = strconv.FormatBool(h.cfg.Server.Expect == 1)
 	if h.inWAN() {
-		groups["serf_wan"] = poolStats(h.server.wan)
-		groups["serf_wan"]["datacenter_left"] = strconv.FormatBool(h.server.federation.out.Load()) // by 'praetor leave -wan'
+		sections["serf_wan"] = poolStats(h.server.wan)
+		sections["serf_wan"]["datacenter_left"] = strconv.FormatBool(h.server.federation.left.Load()) // by 'praetor leave -wan'
 	}
-	st := h.server.driver.server.Status()
-	groups["consul"]["leader"] = strconv.FormatBool(st.Leading)
-	groups["consul"]["leader_addr"] = st.Address
-	groups["consul"]["known_datacenters"] = strconv.Itoa(len(h.server.others.Names()))
-	groups["wan_requests"] = h.server.others.requests()
-	groups["raft"] = map[string]string{
+	st := h.server.driver.core.Status()
+	sections["consul"]["leader"] = strconv.FormatBool(st.Leading)
+	sections["consul"]["leader_addr"] = st.Address
+	sections["consul"]["known_datacenters"] = strconv.Itoa(len(h.server.datacenters.Names()))
+	sections["wan_requests"] = h.server.datacenters.requestStats()
+	sections["raft"] = map[string]string{
 		"state": raftState(st.Role), "term": fmt.Sprint(st.Term), "applied_index": fmt.Sprint(st.Applied),
 		"commit_index": fmt.Sprint(st.Commit), "last_log_index": fmt.Sprint(st.Last),
 		"num_peers":    strconv.Itoa(max(0, len(st.Config.Voters)-1)),
-		"last_contact": contactText(h.server.driver.server.LastContact(h.server.driver.Now())),
+		"last_contact": formatLastContact(h.server.driver.core.LastContact(h.server.driver.Now())),
 	}
-	return groups
+	return sections
 }
 
 // poolStats returns the group about a gossip pool.
 func poolStats(p *gossip.Pool) map[string]string {
 	members := p.Members()
-	alive, all := live(members)
-	in := map[swim.State]int{}
+	alive, all := countMembers(members)
+	byState := map[swim.State]int{}
 	for _, m := range members {
-		in[m.State]++
+		byState[m.State]++
 	}
 	return map[string]string{
-		"failed": strconv.Itoa(in[swim.Dead]), "left": strconv.Itoa(in[swim.Left]),
+		"failed": strconv.Itoa(byState[swim.Dead]), "left": strconv.Itoa(byState[swim.Left]),
 		"members": strconv.Itoa(all), "alive": strconv.Itoa(alive), "failed_or_left": strconv.Itoa(all - alive),
 		"encrypted": strconv.FormatBool(p.Guard.Encrypts()),
 	}
 }
 
-// live counts the live members, and all.
-func live(ms []swim.Member) (alive, all int) {
+// countMembers counts the live members, and all.
+func countMembers(ms []swim.Member) (alive, all int) {
 	for _, m := range ms {
 		if m.State.Live() {
 			alive++
@@ -214,8 +214,8 @@ func raftState(r raft.Role) string {
 	return "Candidate"
 }
 
-// contactText formats the age of a server's state.
-func contactText(age time.Duration) string {
+// formatLastContact formats the age of a server's state.
+func formatLastContact(age time.Duration) string {
 	if age == server.UnknownAge {
 		return "never"
 	}

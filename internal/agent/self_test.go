@@ -7,7 +7,7 @@ import (
 )
 
 // Scripts for Consul look for "state = Leader" in what 'info' prints.
-func TestInfoNamesTheStatesOfRaftAsConsulDoes(t *testing.T) {
+func TestRaftStateMatchesConsul(t *testing.T) {
 	for role, want := range map[raft.Role]string{
 		raft.Follower: "Follower", raft.PreCandidate: "Candidate", raft.Candidate: "Candidate", raft.Leader: "Leader",
 	} {

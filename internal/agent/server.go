@@ -27,11 +27,11 @@ import (
 // state and the connections to other datacenters.
 type serverAgent struct {
 	*Agent
-	driver     *driver
-	others     *datacenters
-	wal        *wal.WAL     // nil if the state is kept only in memory
-	wan        *gossip.Pool // nil if the WAN port is disabled
-	federation *federation  // nil if wan is nil
+	driver      *driver
+	datacenters *datacenters
+	wal         *wal.WAL     // nil if the state is kept only in memory
+	wan         *gossip.Pool // nil if the WAN port is disabled
+	federation  *federation  // nil if wan is nil
 }
 
 func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners) error {
@@ -44,9 +44,9 @@ func (a *serverAgent) buildRole(ctx context.Context, c loop.Clock, ls *listeners
 func (a *serverAgent) serveRole(ctx context.Context, ls *listeners) {
 	if a.wan != nil {
 		a.serveWAN(ctx)
-		a.goRun(func() { a.followDistances(ctx) })
+		a.spawn(func() { a.refreshDistances(ctx) })
 	}
-	a.serveServers(ctx, ls.server)
+	a.serveServerPort(ctx, ls.server)
 }
 
 // buildServer opens the log and creates the core and the driver of a server.
@@ -56,20 +56,20 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 		return err
 	}
 	a.lan = a.newLAN(c, core.Pool, ls.gossip)
-	d := newDriver(core, a.lan, func(err error) { a.fail(a.noteDivergence(err)) }, a.log)
+	d := newDriver(core, a.lan, func(err error) { a.fail(a.recordDivergence(err)) }, a.log)
 	d.recovered = a.retirePeersFile
 	a.driver = d
-	a.others = a.newDatacenters(ctx)
-	a.cluster = ownServer{&dns.Snapshot{State: d.catalog, Datacenter: a.cfg.Node.Datacenter, Elsewhere: a.elsewhere}, d}
-	d.links = transport.NewLinks(ctx, a.dialer(a.trust.GreetLAN), raft.NodeID(a.id),
+	a.datacenters = a.newDatacenters(ctx)
+	a.cluster = localCluster{&dns.Snapshot{State: d.catalog, Datacenter: a.cfg.Node.Datacenter, Elsewhere: a.failoverTargets}, d}
+	d.links = transport.NewLinks(ctx, a.dialer(a.trust.HandshakeLAN), raft.NodeID(a.id),
 		func(m server.PeerMessage) {
-			d.TryPost(func(now time.Duration) { d.server.Undelivered(now, m) })
+			d.TryPost(func(now time.Duration) { d.core.Undelivered(now, m) })
 		},
 		func(id raft.NodeID) {
-			d.Post(ctx, func(now time.Duration) { d.server.PeerLost(now, id) })
+			d.Post(ctx, func(now time.Duration) { d.core.PeerLost(now, id) })
 		})
 	if a.wal != nil {
-		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) { return telemetry.FreeSpace(a.data.file("raft")) }}, d.meters,
+		d.disk = newDisk(a.wal, diskSpace{a.log, func() (uint64, bool) { return telemetry.FreeSpace(a.data.file("raft")) }}, d.metrics,
 			d, func(err error) {
 				a.fail(fmt.Errorf("the log cannot be written, so nothing can be promised any more: %w", err))
 			})
@@ -77,35 +77,35 @@ func (a *serverAgent) buildServer(ctx context.Context, c loop.Clock, ls *listene
 	return nil
 }
 
-// serveServers answers other servers, and agents that forward requests, until
+// serveServerPort answers other servers, and agents that forward requests, until
 // ctx ends.
-func (a *serverAgent) serveServers(ctx context.Context, l net.Listener) {
-	answers := transport.Handler(http.HandlerFunc(a.routes.ServeForwarded), a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
+func (a *serverAgent) serveServerPort(ctx context.Context, l net.Listener) {
+	handler := transport.Handler(http.HandlerFunc(a.routes.ServeForwarded), a.cluster, a.cfg.Node.Datacenter, a.opts.Rand)
 	if a.access != nil {
-		answers = a.access.ForAgents(answers)
-		a.goRun(func() { a.access.Run(ctx) })
+		handler = a.access.ForAgents(handler)
+		a.spawn(func() { a.access.Run(ctx) })
 	}
-	a.goRun(func() { a.watchACLs(ctx) })
-	a.goRun(func() { a.adoptExternalNodes(ctx) })
+	a.spawn(func() { a.watchACLs(ctx) })
+	a.spawn(func() { a.adoptExternalNodes(ctx) })
 	if a.cfg.Autopilot.Given {
-		a.goRun(func() { a.initAutopilot(ctx) })
+		a.spawn(func() { a.initAutopilot(ctx) })
 	}
-	answers = transport.ReportLeader(func() (string, time.Duration) {
-		st := a.driver.server.Status()
+	handler = transport.ReportLeader(func() (string, time.Duration) {
+		st := a.driver.core.Status()
 		return st.Address, a.driver.Now() - st.LeaderSince
-	}, answers)
+	}, handler)
 	if a.access == nil {
-		answers = transport.Unguarded(a.unguarded, answers)
+		handler = transport.WithoutACLs(a.checkACLMode, handler)
 	}
-	answers = transport.OnlyOwn(a.driver.server.Status, a.others.OnlyAccepted(answers))
-	port := transport.NewPort(l, limit.SystemFiles().Port(transport.PortConns+transport.PortReserve), answers, a.driver.receive, a.log)
+	handler = transport.OnlyOwnCluster(a.driver.core.Status, a.datacenters.OnlyAccepted(handler))
+	port := transport.NewPort(l, limit.SystemFiles().Port(transport.PortConns+transport.PortReserve), handler, a.driver.receive, a.log)
 	port.Secure(a.trust)
-	a.others.binder.serve(port)
-	a.goRun(func() { port.Run(ctx) })
-	a.goRun(func() { a.reportWaiting(ctx) })
+	a.datacenters.binder.serve(port)
+	a.spawn(func() { port.Run(ctx) })
+	a.spawn(func() { a.reportWaiting(ctx) })
 	if a.driver.disk != nil {
-		a.goRun(func() { a.driver.disk.run(ctx.Done()) })
-		a.goRun(func() { a.storeMarks(ctx) })
+		a.spawn(func() { a.driver.disk.run(ctx.Done()) })
+		a.spawn(func() { a.storeMarks(ctx) })
 	}
 }
 
@@ -133,7 +133,7 @@ func (a *serverAgent) newServer(now time.Duration) (*server.Server, error) {
 		}
 		cfg.Mark = readMark(a.data.log.Disk)
 	}
-	a.aclMode.blank = stored.Hard.Cluster == 0
+	a.aclMode.startedEmpty = stored.Hard.Cluster == 0
 	return server.New(now, cfg, stored, snapshot)
 }
 
@@ -149,8 +149,8 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 	return state.LoadView(src)
 }
 
-// tuning returns the part of a server's configuration that a reload can change.
-func tuning(c config.Raft) server.Config {
+// reloadableConfig returns the part of a server's configuration that a reload can change.
+func reloadableConfig(c config.Raft) server.Config {
 	return server.Config{
 		Raft:            raft.Config{ElectionTimeoutMin: c.ElectionMin, ElectionTimeoutMax: c.ElectionMax, KeepEntries: c.TrailingLogs},
 		SnapshotEntries: uint64(c.SnapshotThreshold), SnapshotInterval: c.SnapshotInterval,
@@ -158,20 +158,20 @@ func tuning(c config.Raft) server.Config {
 }
 
 func (a *serverAgent) serverConfig() server.Config {
-	t := tuning(a.cfg.Raft)
+	t := reloadableConfig(a.cfg.Raft)
 	r := t.Raft
 	r.HeartbeatInterval = a.cfg.Raft.Heartbeat
 	return server.Config{
 		ID: raft.NodeID(a.id), Name: a.cfg.Node.Name, Datacenter: a.cfg.Node.Datacenter,
 		Addr:  a.serverAddr(),
-		Build: a.opts.Version, Tags: a.neighborTags(a.readTurn()),
-		Bootstrap: a.cfg.Server.Expect == 1, Expect: a.expect(), HoldBootstrap: a.hasTargets(),
+		Build: a.opts.Version, Tags: a.neighborTags(a.readGeneration()),
+		Bootstrap: a.cfg.Server.Expect == 1, Expect: a.expect(), HoldBootstrap: a.hasJoinTargets(),
 		Raft: r, Gossip: a.gossipConfig(),
-		MeetTimeout:     3 * join.Stagger, // gossip gets past two silent members
-		HoldTimeout:     a.cfg.Raft.LeaderWait,
-		SnapshotEntries: t.SnapshotEntries, SnapshotInterval: t.SnapshotInterval,
+		DiscoveryTimeout: 3 * join.Stagger, // gossip gets past two silent members
+		HoldTimeout:      a.cfg.Raft.LeaderWait,
+		SnapshotEntries:  t.SnapshotEntries, SnapshotInterval: t.SnapshotInterval,
 		Rand:  a.opts.Rand.NewRand(),
-		Trace: telemetry.NewRaftLog(a.log, a.nameOf).Tell,
+		Trace: telemetry.NewRaftLog(a.log, a.nameOf).Log,
 	}
 }
 

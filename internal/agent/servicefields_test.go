@@ -111,8 +111,8 @@ func loadServiceFile(t *testing.T, fields []serviceField) *config.Config {
 		}
 	}
 	file := filepath.Join(t.TempDir(), "services.json")
-	text, _ := json.Marshal(map[string]any{"services": services})
-	if err := os.WriteFile(file, text, 0o600); err != nil {
+	data, _ := json.Marshal(map[string]any{"services": services})
+	if err := os.WriteFile(file, data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cfg, _, err := config.Load([]string{"-dev", "-config-file=" + file}, config.OS())
@@ -175,8 +175,8 @@ func (c fieldClient) get(path string, keys ...any) (v any) {
 }
 
 func (c fieldClient) put(path string, body any) {
-	text, _ := json.Marshal(body)
-	c.do("PUT", path, text)
+	data, _ := json.Marshal(body)
+	c.do("PUT", path, data)
 }
 
 func (c fieldClient) do(method, path string, body []byte) []byte {
@@ -189,9 +189,9 @@ func (c fieldClient) do(method, path string, body []byte) []byte {
 		c.t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
+	respBody, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != http.StatusOK {
-		c.t.Fatalf("%s /v1/%s: %s: %s (%v)", method, path, resp.Status, text, err)
+		c.t.Fatalf("%s /v1/%s: %s: %s (%v)", method, path, resp.Status, respBody, err)
 	}
-	return text
+	return respBody
 }

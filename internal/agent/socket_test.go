@@ -17,7 +17,7 @@ import (
 
 // A socket that was left by a crash is replaced. Any other file at the path
 // must stay as it is.
-func TestOnlyAStaleSocketIsTakenOver(t *testing.T) {
+func TestOnlyStaleSocketIsReplaced(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "http.sock")
 	cfg := config.Sockets{Mode: 0o660, Group: strconv.Itoa(os.Getgid())}
@@ -63,7 +63,7 @@ func TestOnlyAStaleSocketIsTakenOver(t *testing.T) {
 }
 
 // An agent must answer on its unix socket even if it has no HTTP port.
-func TestAnAgentAnswersOnAUnixSocket(t *testing.T) {
+func TestAgentServesUnixSocket(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "http.sock")
 	a, err := startServer(t, t.TempDir(), func(c *config.Config) {
 		c.Sockets.HTTP, c.Addresses.HTTP = []string{path}, nil

@@ -19,38 +19,38 @@ import (
 var _ api.Store = (*driver)(nil)
 
 // View implements api.Store.
-func (d *driver) View() *state.View { return d.server.View() }
+func (d *driver) View() *state.View { return d.core.View() }
 
 // Barrier implements api.Store. On a leader that holds a lease, it only looks
 // at the clock. The caller must load its View after Barrier returns. That View
 // contains everything that was committed before the lease was checked.
 func (d *driver) Barrier(ctx context.Context, mode state.ReadMode) error {
-	if mode == state.Stale && d.caughtUp() || mode == state.Default && d.leased() {
+	if mode == state.Stale && d.caughtUp() || mode == state.Default && d.hasLease() {
 		return nil
 	}
-	_, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.server.Barrier(now, id, mode) })
+	_, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.core.Barrier(now, id, mode) })
 	return err
 }
 
 // caughtUp reports whether the View has a known age, which stale reads require.
-func (d *driver) caughtUp() bool { return d.server.LastContact(d.Now()) != server.UnknownAge }
+func (d *driver) caughtUp() bool { return d.core.LastContact(d.Now()) != server.UnknownAge }
 
 // Resumed is for state.ConfirmAbsence.
-func (d *driver) Resumed() bool { return d.server.Resumed() }
+func (d *driver) Resumed() bool { return d.core.Resumed() }
 
 // Write implements api.Store.
 func (d *driver) Write(ctx context.Context, cmd []byte) (state.Result, error) {
-	begun := time.Now()
-	a, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.server.Submit(now, id, cmd) })
+	start := time.Now()
+	resp, err := d.request(ctx, func(now time.Duration, id server.RequestID) { d.core.Submit(now, id, cmd) })
 	if err == nil {
-		d.meters.Wrote(cmd, begun, d.server.Status().Leading)
+		d.metrics.RecordWrite(cmd, start, d.core.Status().Leading)
 	}
-	return a.Result, err
+	return resp.Result, err
 }
 
 // Renew implements api.Store.
 func (d *driver) Renew(ctx context.Context, session string) (*kv.Session, error) {
-	res, err := d.order(ctx, server.RenewCommand(session))
+	res, err := d.adminCommand(ctx, server.RenewCommand(session))
 	if err != nil || !res.OK {
 		return nil, err
 	}
@@ -58,20 +58,20 @@ func (d *driver) Renew(ctx context.Context, session string) (*kv.Session, error)
 }
 
 // Level implements api.Store.
-func (d *driver) Level() state.Level { return d.server.Status().Level }
+func (d *driver) Level() state.Level { return d.core.Status().Level }
 
 // Contact implements api.Store.
 func (d *driver) Contact() (knownLeader bool, lastContact time.Duration) {
-	return d.server.Status().Leader != "", d.server.LastContact(d.Now())
+	return d.core.Status().Leader != "", d.core.LastContact(d.Now())
 }
 
 // Leader implements api.Store.
-func (d *driver) Leader() string { return d.server.Status().Address }
+func (d *driver) Leader() string { return d.core.Status().Address }
 
 // Peers implements api.Store.
 func (d *driver) Peers() []string {
 	var addrs []string
-	for _, p := range d.server.Status().Config.Voters {
+	for _, p := range d.core.Status().Config.Voters {
 		addrs = append(addrs, p.Addr)
 	}
 	return addrs
@@ -79,7 +79,7 @@ func (d *driver) Peers() []string {
 
 // RaftServers implements api.Operator.
 func (d *driver) RaftServers() (servers []api.RaftServer, index uint64) {
-	st := d.server.Status()
+	st := d.core.Status()
 	names := map[string]string{}
 	for _, m := range st.Members {
 		names[m.ID] = m.Name
@@ -96,7 +96,7 @@ func (d *driver) RaftServers() (servers []api.RaftServer, index uint64) {
 
 // ServerHealth implements api.Operator.
 func (d *driver) ServerHealth(ctx context.Context) (server.Health, error) {
-	res, err := d.order(ctx, server.HealthCommand())
+	res, err := d.adminCommand(ctx, server.HealthCommand())
 	if err != nil {
 		return server.Health{}, err
 	}
@@ -105,18 +105,18 @@ func (d *driver) ServerHealth(ctx context.Context) (server.Health, error) {
 
 // Transfer implements api.Operator.
 func (d *driver) Transfer(ctx context.Context, id string) error {
-	_, err := d.order(ctx, server.TransferCommand(raft.NodeID(id)))
+	_, err := d.adminCommand(ctx, server.TransferCommand(raft.NodeID(id)))
 	return err
 }
 
 // RemovePeer implements api.Operator.
 func (d *driver) RemovePeer(ctx context.Context, id, addr string) error {
-	_, err := d.order(ctx, server.RemovePeerCommand(raft.NodeID(id), addr))
+	_, err := d.adminCommand(ctx, server.RemovePeerCommand(raft.NodeID(id), addr))
 	return err
 }
 
-// order sends a command to the leader, which carries it out.
-func (d *driver) order(ctx context.Context, cmd []byte) (state.Result, error) {
+// adminCommand sends a command to the leader, which carries it out.
+func (d *driver) adminCommand(ctx context.Context, cmd []byte) (state.Result, error) {
 	res, err := d.Write(ctx, cmd)
 	if err == nil && res.Err != "" {
 		err = api.Invalidf("%s", res.Err)
@@ -124,8 +124,8 @@ func (d *driver) order(ctx context.Context, cmd []byte) (state.Result, error) {
 	return res, err
 }
 
-// ownServer is the cluster as a server sees it.
-type ownServer struct {
+// localCluster is the cluster as a server sees it.
+type localCluster struct {
 	dns.Source
 	*driver
 }
@@ -146,6 +146,6 @@ func (d *driver) Registered(ctx context.Context, node string) (local.View, error
 }
 
 // Locate implements transport.Cluster.
-func (d *driver) Locate(ctx context.Context, node string, place coordinate.Coordinate) error {
-	return d.Post(ctx, func(now time.Duration) { d.server.Locate(now, node, place) })
+func (d *driver) Locate(ctx context.Context, node string, coord coordinate.Coordinate) error {
+	return d.Post(ctx, func(now time.Duration) { d.core.Locate(now, node, coord) })
 }

@@ -16,7 +16,7 @@ import (
 // do before the first connection.
 func (a *Agent) newTrust() (*trust.Policy, error) {
 	lan := trust.Pool{Keys: a.guard.Keys, Members: func() []swim.Member { return a.lan.Members() }}
-	all := trust.Pool{
+	wanPool := trust.Pool{
 		Keys: func() []keyring.Key {
 			if !a.inWAN() {
 				return nil
@@ -27,15 +27,15 @@ func (a *Agent) newTrust() (*trust.Policy, error) {
 			if !a.inWAN() {
 				return nil
 			}
-			return slices.Concat(a.server.wan.Members(), a.server.others.members((*wan.Directory).Outsiders))
+			return slices.Concat(a.server.wan.Members(), a.server.datacenters.members((*wan.Directory).ServersOutsidePool))
 		},
 	}
-	return trust.New(a.cfg, lan, all, a.log)
+	return trust.New(a.cfg, lan, wanPool, a.log)
 }
 
 // dialer returns how this agent connects to the server port of others.
-func (a *Agent) dialer(greet transport.Greeter) transport.Dialer {
-	return transport.Dialer{Network: a.opts.Network, Greet: greet, Credentials: a.trust.Credentials}
+func (a *Agent) dialer(handshake transport.Handshaker) transport.Dialer {
+	return transport.Dialer{Network: a.opts.Network, Handshake: handshake, Credentials: a.trust.Credentials}
 }
 
 // withTLSTag adds to the agent's gossip tags that it can prove the gossip key,
@@ -51,9 +51,9 @@ func (a *Agent) withTLSTag(tags map[string]string) map[string]string {
 // server admits strangers. The first name is Consul's.
 func (a *Agent) tlsMetrics(m *api.Metrics) {
 	gauge := func(name string, v float64) { m.Gauges = append(m.Gauges, api.Gauge{Name: name, Value: v}) }
-	own, ca := a.trust.Expiry()
-	if !own.IsZero() {
-		gauge("consul.agent.tls.cert.expiry", time.Until(own).Seconds())
+	cert, ca := a.trust.Expiry()
+	if !cert.IsZero() {
+		gauge("consul.agent.tls.cert.expiry", time.Until(cert).Seconds())
 	}
 	if !ca.IsZero() {
 		gauge("consul.agent.tls.ca.expiry", time.Until(ca).Seconds())

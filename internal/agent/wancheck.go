@@ -13,10 +13,10 @@ import (
 	"praetor/swim"
 )
 
-// checkWithin is how long the check of all servers may take.
-const checkWithin = 5 * time.Second
+// wanCheckTimeout is how long the check of all servers may take.
+const wanCheckTimeout = 5 * time.Second
 
-var errNoAnswer = errors.New("no answer")
+var errNoResponse = errors.New("no answer")
 
 // Check implements api.Datacenters. The members of the WAN pool alone do not tell: this
 // server may hear of another one only through a third, and gossip says nothing about
@@ -25,7 +25,7 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 	if d.pool == nil {
 		return nil, errNoWAN
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, checkWithin, errNoAnswer)
+	ctx, cancel := context.WithTimeoutCause(ctx, wanCheckTimeout, errNoResponse)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(d.pool.Members()), func(m swim.Member) bool {
 		return m.State.Gone() || m.Name == d.self
@@ -34,34 +34,34 @@ func (d *datacenters) Check(ctx context.Context) ([]api.ServerReach, error) {
 	var checks sync.WaitGroup
 	for i, m := range others {
 		a := roster.AgentOf(m)
-		requests := a.Addr.String()
+		serverAddr := a.Addr.String()
 		servers[i] = api.ServerReach{
 			Node: m.Name, Datacenter: a.Datacenter, Status: statusOf(m.State).String(),
 			Paths: []api.Path{
 				{For: "gossip", Network: "udp", Address: m.Addr.String()},
 				{For: "gossip", Network: "tcp", Address: m.Addr.String()},
-				{For: "requests", Network: "tcp", Address: requests},
+				{For: "requests", Network: "tcp", Address: serverAddr},
 			},
 		}
-		for n, reach := range []func() error{
+		for n, probe := range []func() error{
 			func() error { return d.pool.Ping(ctx, m.Name) },
-			func() error { return d.connect(ctx, m.Addr.String()) },
+			func() error { return d.probeTCP(ctx, m.Addr.String()) },
 			func() error { return d.Reach(ctx, a.Addr, roster.Identity{}) },
 		} {
-			checks.Go(func() { check(ctx, &servers[i].Paths[n], reach) })
+			checks.Go(func() { checkPath(ctx, &servers[i].Paths[n], probe) })
 		}
 	}
 	checks.Wait()
 	return servers, nil
 }
 
-// check fills in whether a path works.
-func check(ctx context.Context, p *api.Path, reach func() error) {
-	begun := time.Now()
-	err := reach()
+// checkPath fills in whether a path works.
+func checkPath(ctx context.Context, p *api.Path, probe func() error) {
+	start := time.Now()
+	err := probe()
 	switch {
 	case err == nil:
-		p.Milliseconds = float64(time.Since(begun).Microseconds()) / 1000
+		p.Milliseconds = float64(time.Since(start).Microseconds()) / 1000
 	case ctx.Err() != nil:
 		p.Error = context.Cause(ctx).Error()
 	default:
@@ -69,8 +69,8 @@ func check(ctx context.Context, p *api.Path, reach func() error) {
 	}
 }
 
-// connect opens a TCP connection and closes it again.
-func (d *datacenters) connect(ctx context.Context, addr string) error {
+// probeTCP opens a TCP connection and closes it again.
+func (d *datacenters) probeTCP(ctx context.Context, addr string) error {
 	c, err := d.network.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		var op *net.OpError

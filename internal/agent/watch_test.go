@@ -9,30 +9,30 @@ import (
 
 // A query with ?hash waits until the agent's own services change, whoever
 // changes them.
-func TestAHashWaitsForTheAgentsOwnService(t *testing.T) {
+func TestHashQueryBlocksUntilServiceChanges(t *testing.T) {
 	a, err := startServer(t, t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer a.Stop()
 	h := a.api
-	ask := func(method, path, body string) *httptest.ResponseRecorder {
+	send := func(method, path, body string) *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(method, path, strings.NewReader(body)))
 		return w
 	}
-	ask("PUT", "/v1/agent/service/register", `{"Name":"web","Port":80}`)
-	hash := ask("GET", "/v1/agent/service/web", "").Header().Get("X-Consul-ContentHash")
-	answers := make(chan *httptest.ResponseRecorder, 2)
-	for range cap(answers) {
-		go func() { answers <- ask("GET", "/v1/agent/service/web?hash="+hash, "") }()
+	send("PUT", "/v1/agent/service/register", `{"Name":"web","Port":80}`)
+	hash := send("GET", "/v1/agent/service/web", "").Header().Get("X-Consul-ContentHash")
+	responses := make(chan *httptest.ResponseRecorder, 2)
+	for range cap(responses) {
+		go func() { responses <- send("GET", "/v1/agent/service/web?hash="+hash, "") }()
 	}
-	ask("PUT", "/v1/agent/service/register", `{"Name":"db"}`)
-	ask("PUT", "/v1/agent/service/register", `{"Name":"web","Port":81}`)
-	for range cap(answers) {
-		w := <-answers
-		if now := w.Header().Get("X-Consul-ContentHash"); w.Code != http.StatusOK || now == hash || !strings.Contains(w.Body.String(), `"Port":81`) {
-			t.Errorf("hash %s after %s: %d %s", now, hash, w.Code, w.Body)
+	send("PUT", "/v1/agent/service/register", `{"Name":"db"}`)
+	send("PUT", "/v1/agent/service/register", `{"Name":"web","Port":81}`)
+	for range cap(responses) {
+		w := <-responses
+		if newHash := w.Header().Get("X-Consul-ContentHash"); w.Code != http.StatusOK || newHash == hash || !strings.Contains(w.Body.String(), `"Port":81`) {
+			t.Errorf("hash %s after %s: %d %s", newHash, hash, w.Code, w.Body)
 		}
 	}
 }

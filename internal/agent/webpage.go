@@ -8,15 +8,15 @@ import (
 	"praetor/ui"
 )
 
-// page returns the configuration of the web page.
-func (a *Agent) page() ui.Config {
+// uiConfig returns the configuration of the web page.
+func (a *Agent) uiConfig() ui.Config {
 	p := a.cfg.HTTP.UI
 	return ui.Config{On: p.Enabled, Path: p.Path, Dir: p.Dir, Headers: a.cfg.HTTP.Headers, Local: a.cfg.Storage.Memory}
 }
 
-// gossip returns the members for the web page, and which of them are suspected.
+// gossipMembers returns the members for the web page, and which of them are suspected.
 // When the agent is stopping, there are none.
-func (a *Agent) gossip(ctx context.Context) (list []api.GossipMember) {
+func (a *Agent) gossipMembers(ctx context.Context) (list []api.GossipMember) {
 	members, _ := a.lan.Suspicions(ctx)
 	for _, m := range members {
 		if m.State != swim.Pruned {

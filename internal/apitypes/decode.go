@@ -26,7 +26,7 @@ import (
 // An unknown field is an error: without the field that was meant, a request may
 // delete or replace more than it should. If a field appears twice, the last one
 // counts. null is an object without fields.
-func DecodeFields(b []byte, v any, others ...Fields) error {
+func DecodeFields(b []byte, v any, extra ...Fields) error {
 	if string(b) == "null" { // Go and other languages encode a nil map or pointer so
 		return nil
 	}
@@ -34,7 +34,7 @@ func DecodeFields(b []byte, v any, others ...Fields) error {
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
 		return fmt.Errorf("expected an object, got %.20s", redact.Strict(string(b)))
 	}
-	o := object{reflect.ValueOf(v).Elem(), others}
+	o := object{reflect.ValueOf(v).Elem(), extra}
 	for dec.More() {
 		token, err := dec.Token()
 		if err != nil {
@@ -46,12 +46,12 @@ func DecodeFields(b []byte, v any, others ...Fields) error {
 		}
 		name := token.(string) // the tokenizer returns names as strings
 		target, known := o.find(name)
-		switch ignored := o.lenient(); {
+		switch ignored := o.ignoredFields(); {
 		case !known && ignored != nil:
-			*ignored = append(*ignored, o.unknown(name).Error())
+			*ignored = append(*ignored, o.unknownFieldError(name).Error())
 			continue
 		case !known:
-			return o.unknown(name)
+			return o.unknownFieldError(name)
 		case target == Absent && ignored != nil && Absent.UnmarshalJSON(value) != nil:
 			*ignored = append(*ignored, fmt.Sprintf("unsupported field %.40q", name))
 			continue
@@ -59,7 +59,7 @@ func DecodeFields(b []byte, v any, others ...Fields) error {
 			continue
 		}
 		if err := decodeValue(value, target); err != nil {
-			return inField(name, err)
+			return wrapFieldError(name, err)
 		}
 	}
 	return nil
@@ -75,8 +75,8 @@ type Fields map[string]any
 // fields. It receives a description of each.
 type IgnoredFields []string
 
-func (o object) lenient() *IgnoredFields {
-	for _, f := range o.others {
+func (o object) ignoredFields() *IgnoredFields {
+	for _, f := range o.extra {
 		if ignored, ok := f["*"].(*IgnoredFields); ok {
 			return ignored
 		}
@@ -84,35 +84,35 @@ func (o object) lenient() *IgnoredFields {
 	return nil
 }
 
-// common are the fields that every object may have.
-var common = Fields{
+// commonFields are the fields that every object may have.
+var commonFields = Fields{
 	"Namespace": Absent, "Partition": Absent, "PeerName": Absent,
 	"Token": nil, "WriteRequest": nil, // accepted like ?token
 }
 
 // object is a struct that a JSON object is decoded into.
 type object struct {
-	v      reflect.Value
-	others []Fields // they take precedence over the struct's own fields
+	v     reflect.Value
+	extra []Fields // they take precedence over the struct's own fields
 }
 
 // find returns where the value of a field goes. It accepts every spelling.
 func (o object) find(name string) (target any, known bool) {
-	for _, f := range o.others {
-		if n, ok := spelled(f, name); ok && n != "*" {
+	for _, f := range o.extra {
+		if n, ok := matchKey(f, name); ok && n != "*" {
 			return f[n], true
 		}
 	}
-	own := fieldsOf(o.v.Type())
-	if n, ok := spelled(own, name); ok {
-		return o.v.FieldByIndex(own[n]).Addr().Interface(), true
+	fields := fieldsOf(o.v.Type())
+	if n, ok := matchKey(fields, name); ok {
+		return o.v.FieldByIndex(fields[n]).Addr().Interface(), true
 	}
-	n, ok := spelled(common, name)
-	return common[n], ok
+	n, ok := matchKey(commonFields, name)
+	return commonFields[n], ok
 }
 
-// spelled returns the key of m that a name stands for.
-func spelled[V any](m map[string]V, name string) (key string, ok bool) {
+// matchKey returns the key of m that a name stands for.
+func matchKey[V any](m map[string]V, name string) (key string, ok bool) {
 	if _, ok := m[name]; ok {
 		return name, true
 	}
@@ -144,20 +144,20 @@ func fieldsOf(t reflect.Type) map[string][]int {
 	return m
 }
 
-// unknown returns the error for an unknown field. It suggests the field with
+// unknownFieldError returns the error for an unknown field. It suggests the field with
 // the most similar name. If there is none, it lists all fields that have a
 // meaning here.
-func (o object) unknown(name string) error {
+func (o object) unknownFieldError(name string) error {
 	known := map[string]bool{}
 	for n := range fieldsOf(o.v.Type()) {
 		known[n] = true
 	}
-	for _, f := range o.others {
+	for _, f := range o.extra {
 		for n, target := range f {
 			known[n] = target != nil && target != Absent && n != "*"
 		}
 	}
-	maps.DeleteFunc(known, func(_ string, means bool) bool { return !means })
+	maps.DeleteFunc(known, func(_ string, supported bool) bool { return !supported })
 	names := slices.Sorted(maps.Keys(known))
 	hint := spelling.DidYouMean(Fold(name), names, Fold)
 	if hint == "" {
@@ -168,7 +168,7 @@ func (o object) unknown(name string) error {
 
 // decodeValue is json.Unmarshal, but it refuses unknown fields.
 func decodeValue(b []byte, target any) error {
-	if _, own := target.(json.Unmarshaler); own || b[0] != '{' {
+	if _, isUnmarshaler := target.(json.Unmarshaler); isUnmarshaler || b[0] != '{' {
 		return json.Unmarshal(b, target)
 	}
 	dec := json.NewDecoder(bytes.NewReader(b))
@@ -195,24 +195,24 @@ type fieldError struct {
 
 func (e *fieldError) Error() string { return e.path + ": " + e.reason }
 
-// inField adds a field's name to the front of an error.
-func inField(name string, err error) error {
+// wrapFieldError adds a field's name to the front of an error.
+func wrapFieldError(name string, err error) error {
 	var inner *fieldError
-	var wrong *json.UnmarshalTypeError
+	var typeErr *json.UnmarshalTypeError
 	switch {
 	case errors.As(err, &inner):
 		return &fieldError{name + "." + inner.path, inner.reason}
-	case errors.As(err, &wrong):
-		if wrong.Field != "" {
-			name += "." + wrong.Field
+	case errors.As(err, &typeErr):
+		if typeErr.Field != "" {
+			name += "." + typeErr.Field
 		}
-		return &fieldError{name, "expected " + jsonName(wrong.Type) + ", got " + wrong.Value}
+		return &fieldError{name, "expected " + jsonTypeName(typeErr.Type) + ", got " + typeErr.Value}
 	}
 	return &fieldError{name, err.Error()}
 }
 
-// jsonName describes a type in the words of JSON.
-func jsonName(t reflect.Type) string {
+// jsonTypeName describes a type in the words of JSON.
+func jsonTypeName(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.String:
 		return "a string"
@@ -272,22 +272,22 @@ func (*unsupported) UnmarshalJSON(b []byte) error {
 	if err := json.Unmarshal(b, &v); err != nil {
 		return err
 	}
-	if !empty(v) {
+	if !isEmpty(v) {
 		return errors.New("is not supported by this version")
 	}
 	return nil
 }
 
-// empty reports whether a JSON value has no meaning. An object has none if none
+// isEmpty reports whether a JSON value has no meaning. An object has none if none
 // of its values has one. Clients send back services as they have read them, and
 // in Consul's answers a service outside the mesh has {"Proxy": {"Mode": ""}}
 // and {"Connect": {"Native": false}}. There is one exception: an empty sidecar
 // object does have a meaning, because it asks for a sidecar.
-func empty(v any) bool {
+func isEmpty(v any) bool {
 	switch v := v.(type) {
 	case map[string]any:
 		for name, value := range v {
-			if !empty(value) || value != nil && Fold(name) == "sidecarservice" {
+			if !isEmpty(value) || value != nil && Fold(name) == "sidecarservice" {
 				return false
 			}
 		}

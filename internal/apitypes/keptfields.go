@@ -38,9 +38,9 @@ func IsMeshField(name string) bool {
 	return ok
 }
 
-// intoMeta returns the fields that a body may have. Their values go into the
+// keptFieldTargets returns the fields that a body may have. Their values go into the
 // metadata.
-func intoMeta(meta *map[string]string) Fields {
+func keptFieldTargets(meta *map[string]string) Fields {
 	f := metaFields[KeptFields](meta)
 	f["AI"] = Absent
 	return f
@@ -66,7 +66,7 @@ type metaField struct {
 func (f *metaField) UnmarshalJSON(b []byte) error {
 	if IsMeshField(f.name) {
 		var v any
-		if err := json.Unmarshal(b, &v); err != nil || empty(v) {
+		if err := json.Unmarshal(b, &v); err != nil || isEmpty(v) {
 			return err
 		}
 	} else {

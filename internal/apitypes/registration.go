@@ -56,7 +56,7 @@ func (r *CatalogRegistration) UnmarshalJSON(b []byte) error {
 
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (s *CatalogServiceBody) UnmarshalJSON(b []byte) error {
-	return DecodeFields(b, s, intoMeta(&s.Meta), Fields{
+	return DecodeFields(b, s, keptFieldTargets(&s.Meta), Fields{
 		"CreateIndex": nil, "ContentHash": nil, "Datacenter": nil,
 	})
 }
@@ -64,7 +64,7 @@ func (s *CatalogServiceBody) UnmarshalJSON(b []byte) error {
 // UnmarshalJSON accepts every spelling that Consul accepts.
 func (c *CatalogCheckBody) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, c, Fields{
-		"Definition":  (*monitored)(&c.Definition),
+		"Definition":  (*externalDefinition)(&c.Definition),
 		"CreateIndex": nil, "ServiceName": nil, "ServiceTags": nil, "ExposedPort": nil,
 		// A Java client also sends the fields of a definition for an agent.
 		"ID": nil, "Script": nil, "HTTP": nil, "TCP": nil, "TTL": nil, "DeregisterCriticalServiceAfter": nil,
@@ -160,11 +160,11 @@ type Thresholds struct {
 // that b does not have.
 func (d *ServiceDefinition) UnmarshalJSON(b []byte) error {
 	var first []CheckDefinition
-	err := DecodeFields(b, d, intoMeta(&d.Meta), Fields{
+	err := DecodeFields(b, d, keptFieldTargets(&d.Meta), Fields{
 		"Check": (*checkList)(&first), "Checks": (*checkList)(&d.Checks),
-		"Port": &generated{&d.Port}, "Meta": &generated{&d.Meta}, "TaggedAddresses": &generated{&d.TaggedAddresses},
-		"Weights":        &generated{&d.Weights},
-		"ServiceWeights": &generated{&d.Weights}, // the spelling of Java clients
+		"Port": &lenientValue{&d.Port}, "Meta": &lenientValue{&d.Meta}, "TaggedAddresses": &lenientValue{&d.TaggedAddresses},
+		"Weights":        &lenientValue{&d.Weights},
+		"ServiceWeights": &lenientValue{&d.Weights}, // the spelling of Java clients
 		// Clients send these back with a service that they have read.
 		"Service": nil, "Datacenter": nil, "ContentHash": nil, "CreateIndex": nil, "ModifyIndex": nil,
 		"ProxyDestination": nil, "Native": nil, // from the first versions of the service mesh
@@ -178,10 +178,10 @@ func (d *ServiceDefinition) UnmarshalJSON(b []byte) error {
 func (d *CheckDefinition) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, d, Fields{
 		"CheckID": &d.ID, "ScriptArgs": &d.Args,
-		"Header": &generated{&d.Header}, "OutputMaxSize": &generated{&d.OutputMaxSize},
-		"SuccessBeforePassing":   &generated{&d.SuccessBeforePassing},
-		"FailuresBeforeWarning":  &generated{&d.FailuresBeforeWarning},
-		"FailuresBeforeCritical": &generated{&d.FailuresBeforeCritical},
+		"Header": &lenientValue{&d.Header}, "OutputMaxSize": &lenientValue{&d.OutputMaxSize},
+		"SuccessBeforePassing":   &lenientValue{&d.SuccessBeforePassing},
+		"FailuresBeforeWarning":  &lenientValue{&d.FailuresBeforeWarning},
+		"FailuresBeforeCritical": &lenientValue{&d.FailuresBeforeCritical},
 		"OSService":              Absent,
 		// Clients send these back with a check that they have read.
 		"Node": nil, "Output": nil, "ServiceName": nil, "ServiceTags": nil, "Type": nil, "ExposedPort": nil,
@@ -200,32 +200,32 @@ func (l *checkList) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*[]CheckDefinition)(l))
 }
 
-// generated reads a value into target, also in the forms that templates and
+// lenientValue reads a value into target, also in the forms that templates and
 // converters from HCL write: 80.0 for 80, and a list of one object for the object.
-type generated struct{ target any }
+type lenientValue struct{ target any }
 
-func (g *generated) UnmarshalJSON(b []byte) error {
+func (l *lenientValue) UnmarshalJSON(b []byte) error {
 	var v any
 	if err := json.Unmarshal(b, &v); err != nil {
 		return err
 	}
-	b, err := json.Marshal(unwrapped(v))
+	b, err := json.Marshal(unwrapSingletons(v))
 	if err != nil {
 		return err
 	}
-	return decodeValue(b, g.target)
+	return decodeValue(b, l.target)
 }
 
-// unwrapped replaces each list of one object by that object.
-func unwrapped(v any) any {
+// unwrapSingletons replaces each list of one object by that object.
+func unwrapSingletons(v any) any {
 	switch v := v.(type) {
 	case []any:
 		if len(v) == 1 && reflect.ValueOf(v[0]).Kind() == reflect.Map {
-			return unwrapped(v[0])
+			return unwrapSingletons(v[0])
 		}
 	case map[string]any:
 		for key := range v {
-			v[key] = unwrapped(v[key])
+			v[key] = unwrapSingletons(v[key])
 		}
 	}
 	return v
@@ -252,15 +252,15 @@ func (u *CheckUpdate) UnmarshalJSON(b []byte) error {
 	return DecodeFields(b, u)
 }
 
-// monitored is the definition of a check that a monitor outside of the cluster
+// externalDefinition is the definition of a check that a monitor outside of the cluster
 // runs, as a JSON object. An empty object is "". It is stored for the monitor,
 // but one that Consul's Go client could not read would hide every answer that
 // it is in. So the fields that Consul has must have Consul's types, and are
 // written as Consul writes them. Others are kept as they are.
-type monitored string
+type externalDefinition string
 
-// monitoredFields are the fields that Consul has.
-type monitoredFields struct {
+// externalFields are the fields that Consul has.
+type externalFields struct {
 	Probe
 	Schedule
 	OSService   string `json:",omitempty"`
@@ -268,41 +268,41 @@ type monitoredFields struct {
 }
 
 // UnmarshalJSON reads an object or null.
-func (m *monitored) UnmarshalJSON(b []byte) error {
-	var given map[string]json.RawMessage
-	if err := json.Unmarshal(b, &given); err != nil {
+func (d *externalDefinition) UnmarshalJSON(b []byte) error {
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(b, &fields); err != nil {
 		return fmt.Errorf("expected an object, got %.40s", redact.Strict(string(b)))
 	}
-	var typed monitoredFields
+	var typed externalFields
 	o := object{v: reflect.ValueOf(&typed).Elem()}
-	for _, name := range slices.Sorted(maps.Keys(given)) {
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		target, known := o.find(strings.TrimSuffix(name, "Duration")) // "IntervalDuration" is "Interval"
 		if !known {
 			continue
 		}
-		if err := json.Unmarshal(given[name], target); err != nil && target != nil {
-			return inField(name, err)
+		if err := json.Unmarshal(fields[name], target); err != nil && target != nil {
+			return wrapFieldError(name, err)
 		}
-		delete(given, name)
+		delete(fields, name)
 	}
 	known, err := json.Marshal(typed)
 	if err != nil {
 		return err
 	}
-	if err := json.Unmarshal(known, &given); err != nil {
+	if err := json.Unmarshal(known, &fields); err != nil {
 		return err
 	}
-	if len(given) == 0 {
+	if len(fields) == 0 {
 		return nil
 	}
-	text, err := json.Marshal(given)
-	*m = monitored(text)
+	encoded, err := json.Marshal(fields)
+	*d = externalDefinition(encoded)
 	return err
 }
 
 // CheckType returns the Type of a check with this definition, or "".
 func CheckType(definition string) string {
-	var f monitoredFields
+	var f externalFields
 	switch {
 	case definition == "" || json.Unmarshal([]byte(definition), &f) != nil:
 	case f.HTTP != "":

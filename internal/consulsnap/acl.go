@@ -19,30 +19,30 @@ func (r *reader) readACL() {
 		read func(fields)
 	}{{policyKind, r.readPolicy}, {roleKind, r.readRole}, {methodKind, r.readMethod}, {bindingKind, r.readBinding}, {tokenKind, r.readToken}} {
 		for _, record := range r.records[k.kind] {
-			if f := decode(record); !r.elsewhere(f, f.text("Name")) {
+			if f := decode(record); !r.skipForeign(f, f.str("Name")) {
 				k.read(f)
 			}
 		}
 	}
 	if len(acl.All[*acl.Token](r.state.ACL, nil)) > 1 { // the bootstrap is used up
 		r.state.ACL.Bootstrap = r.index
-		r.chooseFirst()
+		r.chooseBootstrapToken()
 	}
 }
 
-// chooseFirst names the token that servers with -secure write to management.token. Consul
+// chooseBootstrapToken names the token that servers with -secure write to management.token. Consul
 // does not record its first token, so this is the oldest management token that does not
 // expire, a global one if possible.
-func (r *reader) chooseFirst() {
+func (r *reader) chooseBootstrapToken() {
 	s := r.state.ACL
-	manages := func(l acl.Link) bool { return l.ID == acl.ManagementID }
-	roleManages := func(l acl.Link) bool {
+	isManagement := func(l acl.Link) bool { return l.ID == acl.ManagementID }
+	isManagementRole := func(l acl.Link) bool {
 		role := acl.Get[*acl.Role](s, l.ID, nil)
-		return role != nil && slices.ContainsFunc(role.Policies, manages)
+		return role != nil && slices.ContainsFunc(role.Policies, isManagement)
 	}
 	tokens := slices.DeleteFunc(acl.All[*acl.Token](s, nil), func(t *acl.Token) bool {
 		return t.AccessorID == acl.AnonymousID || !t.ExpirationTime.IsZero() ||
-			!slices.ContainsFunc(t.Policies, manages) && !slices.ContainsFunc(t.Roles, roleManages)
+			!slices.ContainsFunc(t.Policies, isManagement) && !slices.ContainsFunc(t.Roles, isManagementRole)
 	})
 	if len(tokens) == 0 {
 		r.note("", "ACL tokens include no management token that does not expire: a new one needs the bootstrap reset file")
@@ -53,8 +53,8 @@ func (r *reader) chooseFirst() {
 	s.First = tokens[max(global, 0)].AccessorID
 }
 
-// keep stores a row. It reports whether the row is valid here.
-func (r *reader) keep(op acl.Op, row acl.Row) bool {
+// storeRow stores a row. It reports whether the row is valid here.
+func (r *reader) storeRow(op acl.Op, row acl.Row) bool {
 	next, _, err := r.state.ACL.Apply(r.index, acl.Put(op, row))
 	if err != nil {
 		r.note(acl.RefOf(row).ID, "ACL %s left out: %v", row.Kind(), err)
@@ -64,18 +64,18 @@ func (r *reader) keep(op acl.Op, row acl.Row) bool {
 	return true
 }
 
-// into fills a struct whose fields have Consul's names. It leaves out what has another form.
-func (f fields) into(v any) {
+// decodeInto fills a struct whose fields have Consul's names. It leaves out what has another form.
+func (f fields) decodeInto(v any) {
 	for _, name := range []string{"Hash", "CreateTime", "ExpirationTime", "MaxTokenTTL"} {
 		delete(f, name)
 	}
-	text, _ := json.Marshal(f)
-	_ = json.Unmarshal(text, v) // what is missing then, the store refuses
+	data, _ := json.Marshal(f)
+	_ = json.Unmarshal(data, v) // what is missing then, the store refuses
 }
 
 func (r *reader) readPolicy(f fields) {
 	p, op := new(acl.Policy), acl.OpCreate
-	f.into(p)
+	f.decodeInto(p)
 	if builtIn := acl.Get[*acl.Policy](r.state.ACL, p.ID, nil); builtIn != nil {
 		p.Rules, op = builtIn.Rules, acl.OpUpdate
 	}
@@ -83,14 +83,14 @@ func (r *reader) readPolicy(f fields) {
 		r.note(p.Name, "ACL policy denies everything until its rules are mended: %v", err)
 		p.Rules = acl.Everything(acl.Deny) + "# " + strings.ReplaceAll(p.Rules, "\n", "\n# ")
 	}
-	r.keep(op, p)
+	r.storeRow(op, p)
 }
 
 func (r *reader) readRole(f fields) {
 	role := new(acl.Role)
-	f.into(role)
+	f.decodeInto(role)
 	role.Policies = acl.CurrentLinks[*acl.Policy](r.state.ACL, role.Policies)
-	r.keep(acl.OpCreate, role)
+	r.storeRow(acl.OpCreate, role)
 }
 
 func (r *reader) readMethod(f fields) {
@@ -98,20 +98,20 @@ func (r *reader) readMethod(f fields) {
 	if ttl := f.duration("MaxTokenTTL"); ttl > 0 {
 		m.MaxTokenTTL = ttl.String()
 	}
-	login.FromConsul(f.inner("Config"))
-	if f.into(m); m.Type != "jwt" && m.Type != "kubernetes" {
+	login.FromConsul(f.nested("Config"))
+	if f.decodeInto(m); m.Type != "jwt" && m.Type != "kubernetes" {
 		r.note(m.Name, "ACL auth method left out: only the types jwt and kubernetes are here")
 		return
 	}
 	// It stays even if it cannot work, for the sake of its binding rules and tokens.
-	if err := login.Check(m.Type, m.Config); r.keep(acl.OpCreate, m) && err != nil {
+	if err := login.Check(m.Type, m.Config); r.storeRow(acl.OpCreate, m) && err != nil {
 		r.note(m.Name, "ACL auth method does not work as in Consul until it is updated: %v", err)
 	}
 }
 
 func (r *reader) readBinding(f fields) {
 	b := new(acl.BindingRule)
-	if f.into(b); r.keep(acl.OpCreate, b) {
+	if f.decodeInto(b); r.storeRow(acl.OpCreate, b) {
 		r.checkBinding(b)
 	}
 }
@@ -132,20 +132,20 @@ func (r *reader) checkBinding(b *acl.BindingRule) {
 
 func (r *reader) readToken(f fields) {
 	t, op := &acl.Token{CreateTime: f.time("CreateTime"), ExpirationTime: f.time("ExpirationTime")}, acl.OpCreate
-	f.into(t)
+	f.decodeInto(t)
 	t.Policies, t.Roles = acl.CurrentLinks[*acl.Policy](r.state.ACL, t.Policies), acl.CurrentLinks[*acl.Role](r.state.ACL, t.Roles)
 	if t.AccessorID == acl.AnonymousID {
 		op = acl.OpUpdate
 	}
-	if t.AccessorID == "" || f.text("Rules") != "" || f.text("Type") == "client" {
+	if t.AccessorID == "" || f.str("Rules") != "" || f.str("Type") == "client" {
 		r.note(t.AccessorID, "ACL token left out: it has the form from before Consul 1.4")
-	} else if r.keep(op, t) {
+	} else if r.storeRow(op, t) {
 		r.note("", "ACL token taken over: it protects nothing unless the agents have acl.enabled")
 	}
 }
 
 // time returns a time, or the zero time.
 func (f fields) time(name string) (t time.Time) {
-	_ = t.UnmarshalBinary([]byte(f.text(name)))
+	_ = t.UnmarshalBinary([]byte(f.str(name)))
 	return t.UTC()
 }

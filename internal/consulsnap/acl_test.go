@@ -9,8 +9,8 @@ import (
 	"praetor/internal/acl"
 )
 
-func TestTokensAreThoseThatConsulListed(t *testing.T) {
-	saved, _ := sample(t, "acl")
+func TestImportedTokensMatchConsulAPI(t *testing.T) {
+	saved, _ := loadSample(t, "acl")
 	s, err := Read(saved)
 	if err != nil {
 		t.Fatal(err)
@@ -22,13 +22,13 @@ func TestTokensAreThoseThatConsulListed(t *testing.T) {
 	if decodeResponses(t, "acl", &want); len(want.Tokens) == 0 {
 		t.Fatal("the sample has no tokens")
 	}
-	same := cmp.Options{cmpopts.IgnoreTypes(acl.Stamp{}), cmpopts.IgnoreUnexported(acl.Grants{}), cmpopts.EquateEmpty()}
+	opts := cmp.Options{cmpopts.IgnoreTypes(acl.Stamp{}), cmpopts.IgnoreUnexported(acl.Grants{}), cmpopts.EquateEmpty()}
 	for _, token := range want.Tokens {
-		if d := cmp.Diff(token, s.ACL.BySecret(token.SecretID, nil), same); d != "" && token.AccessorID != acl.AnonymousID {
+		if d := cmp.Diff(token, s.ACL.BySecret(token.SecretID, nil), opts); d != "" && token.AccessorID != acl.AnonymousID {
 			t.Error(d)
 		}
 	}
-	if d := cmp.Diff(want.Roles, acl.All[*acl.Role](s.ACL, nil), same); d != "" {
+	if d := cmp.Diff(want.Roles, acl.All[*acl.Role](s.ACL, nil), opts); d != "" {
 		t.Error(d)
 	}
 	if s.ACL.Bootstrap == 0 || s.ACL.First == "" || len(acl.All[*acl.BindingRule](s.ACL, nil)) != 1 {

@@ -12,8 +12,8 @@ import (
 
 // node is what is known of a node beside the catalog.
 type node struct {
-	name  string // as it was registered first
-	agent bool   // it was a member of the old cluster
+	name     string // as it was registered first
+	wasAgent bool   // it was a member of the old cluster
 }
 
 // readCatalog takes the nodes over, then their services, then the checks of both.
@@ -21,8 +21,8 @@ func (r *reader) readCatalog() {
 	var all []fields
 	for _, record := range r.records[registerKind] {
 		f := decode(record)
-		name := f.text("Node")
-		if r.elsewhere(f, name) {
+		name := f.str("Node")
+		if r.skipForeign(f, name) {
 			continue
 		}
 		all = append(all, f)
@@ -31,11 +31,11 @@ func (r *reader) readCatalog() {
 			n = &node{name: name}
 			r.nodes[strings.ToLower(name)] = n
 		}
-		n.agent = n.agent || f.inner("Check").text("CheckID") == catalog.SerfHealth
+		n.wasAgent = n.wasAgent || f.nested("Check").str("CheckID") == catalog.SerfHealth
 	}
-	for _, take := range []func(*node, fields){r.readNode, r.readService, r.readCheck} {
+	for _, read := range []func(*node, fields){r.readNode, r.readService, r.readCheck} {
 		for _, f := range all {
-			take(r.nodes[strings.ToLower(f.text("Node"))], f)
+			read(r.nodes[strings.ToLower(f.str("Node"))], f)
 		}
 	}
 }
@@ -49,11 +49,11 @@ func (r *reader) register(what, name string, reg catalog.Registration) {
 }
 
 func (r *reader) readNode(n *node, f fields) {
-	if f.inner("Service") != nil || f.inner("Check") != nil {
+	if f.nested("Service") != nil || f.nested("Check") != nil {
 		return // the node is there: it has a record of its own
 	}
-	meta := f.pairs("NodeMeta")
-	if n.agent {
+	meta := f.stringMap("NodeMeta")
+	if n.wasAgent {
 		meta = maps.Clone(meta)
 		if meta == nil {
 			meta = map[string]string{}
@@ -62,85 +62,85 @@ func (r *reader) readNode(n *node, f fields) {
 		r.note(n.name, "node of an agent that has yet to move: until then its services keep their last state")
 	}
 	r.register("node", n.name, catalog.Registration{Node: catalog.Node{
-		ID: f.text("ID"), Node: n.name, Address: f.text("Address"), Datacenter: f.text("Datacenter"),
-		TaggedAddresses: f.pairs("TaggedAddresses"), Meta: meta,
+		ID: f.str("ID"), Node: n.name, Address: f.str("Address"), Datacenter: f.str("Datacenter"),
+		TaggedAddresses: f.stringMap("TaggedAddresses"), Meta: meta,
 	}})
 }
 
 func (r *reader) readService(n *node, f fields) {
-	s := f.inner("Service")
-	if s == nil || n.agent && s.text("ID") == "consul" { // an old server
+	s := f.nested("Service")
+	if s == nil || n.wasAgent && s.str("ID") == "consul" { // an old server
 		return
 	}
-	id := s.text("ID")
-	if s.text("Kind") != "" || s.inner("Connect").flag("Native") {
+	id := s.str("ID")
+	if s.str("Kind") != "" || s.nested("Connect").boolean("Native") {
 		r.note(id, "service of a mesh taken over as a plain one")
 	}
 	service := catalog.Service{
-		Kind: s.text("Kind"), ID: id, Service: s.text("Service"), Tags: s.texts("Tags"), Address: s.text("Address"),
-		Port: s.int("Port"), Meta: s.pairs("Meta"), EnableTagOverride: s.flag("EnableTagOverride"),
+		Kind: s.str("Kind"), ID: id, Service: s.str("Service"), Tags: s.strs("Tags"), Address: s.str("Address"),
+		Port: s.int("Port"), Meta: s.stringMap("Meta"), EnableTagOverride: s.boolean("EnableTagOverride"),
 		Weights: catalog.Weights{Passing: 1, Warning: 1},
 	}
-	if w := s.inner("Weights"); w != nil {
+	if w := s.nested("Weights"); w != nil {
 		service.Weights = catalog.Weights{Passing: w.int("Passing"), Warning: w.int("Warning")}
 	}
-	for name := range s.inner("TaggedAddresses") { // unordered: fills a map
+	for name := range s.nested("TaggedAddresses") { // unordered: fills a map
 		if name == "consul-virtual" { // leads into the mesh
 			continue
 		}
 		if service.TaggedAddresses == nil {
 			service.TaggedAddresses = map[string]catalog.ServiceAddress{}
 		}
-		a := s.inner("TaggedAddresses").inner(name)
-		service.TaggedAddresses[name] = catalog.ServiceAddress{Address: a.text("Address"), Port: a.int("Port")}
+		a := s.nested("TaggedAddresses").nested(name)
+		service.TaggedAddresses[name] = catalog.ServiceAddress{Address: a.str("Address"), Port: a.int("Port")}
 	}
 	r.register("service", id, catalog.Registration{Node: catalog.Node{Node: n.name}, SkipNodeUpdate: true, Service: &service})
 }
 
 func (r *reader) readCheck(n *node, f fields) {
-	c := f.inner("Check")
-	id := c.text("CheckID")
+	c := f.nested("Check")
+	id := c.str("CheckID")
 	switch {
-	case c == nil, id == catalog.SerfHealth && c.text("Status") == catalog.Passing:
+	case c == nil, id == catalog.SerfHealth && c.str("Status") == catalog.Passing:
 		return
 	case id == catalog.SerfHealth:
 		id = FailedCheck
 		r.note(n.name, "node had failed: it stays unhealthy until its agent joins")
 	}
 	r.register("check", id, catalog.Registration{Node: catalog.Node{Node: n.name}, SkipNodeUpdate: true, Checks: []catalog.Check{{
-		Node: n.name, CheckID: id, Name: c.text("Name"), Status: c.text("Status"), Notes: c.text("Notes"),
-		Output: cut(c.text("Output"), catalog.MaxOutput), ServiceID: c.text("ServiceID"), Type: c.text("Type"),
-		Interval: c.text("Interval"), Timeout: c.text("Timeout"), Definition: definition(c.inner("Definition")),
+		Node: n.name, CheckID: id, Name: c.str("Name"), Status: c.str("Status"), Notes: c.str("Notes"),
+		Output: truncate(c.str("Output"), catalog.MaxOutput), ServiceID: c.str("ServiceID"), Type: c.str("Type"),
+		Interval: c.str("Interval"), Timeout: c.str("Timeout"), Definition: checkDefinitionJSON(c.nested("Definition")),
 	}}})
 }
 
-// cut shortens a text to so many bytes, at the end of a character.
-func cut(s string, most int) string {
-	if len(s) <= most {
+// truncate shortens a text to so many bytes, at the end of a character.
+func truncate(s string, limit int) string {
+	if len(s) <= limit {
 		return s
 	}
-	for most > 0 && !utf8.RuneStart(s[most]) {
-		most--
+	for limit > 0 && !utf8.RuneStart(s[limit]) {
+		limit--
 	}
-	return s[:most]
+	return s[:limit]
 }
 
-// definition returns what a monitor outside of the cluster is to do, as the HTTP API
+// checkDefinitionJSON returns what a monitor outside of the cluster is to do, as the HTTP API
 // shows it: what is zero is left out, and times are texts, but for the TTL.
-func definition(f fields) string {
-	shown := map[string]any{}
+func checkDefinitionJSON(f fields) string {
+	out := map[string]any{}
 	for name, v := range f { // unordered: fills a map
 		switch {
-		case !f.any(name):
+		case !f.anySet(name):
 		case name == "Interval", name == "Timeout", name == "DeregisterCriticalServiceAfter":
-			shown[name] = time.Duration(f.count(name)).String()
+			out[name] = time.Duration(f.uint(name)).String()
 		default:
-			shown[name] = v
+			out[name] = v
 		}
 	}
-	if len(shown) == 0 {
+	if len(out) == 0 {
 		return ""
 	}
-	b, _ := json.Marshal(shown) // of texts, numbers, booleans, lists and maps
+	b, _ := json.Marshal(out) // of texts, numbers, booleans, lists and maps
 	return string(b)
 }

@@ -17,7 +17,7 @@ const maxState = 1 << 30
 // comes, with its size.
 func Convert(saved io.Reader, size int64) (io.Reader, int64, *State, error) {
 	buf := bufio.NewReader(saved)
-	if begin, _ := buf.Peek(len(prefix)); !Is(begin) {
+	if head, _ := buf.Peek(len(magic)); !IsConsulState(head) {
 		return buf, size, nil, nil
 	}
 	if size > maxState {

@@ -14,28 +14,28 @@ func aclReader() *reader {
 	return &reader{index: 1, notes: state.Report{}, state: State{ACL: acl.New()}}
 }
 
-func TestTheFirstTokenIsTheOldestLastingManagementToken(t *testing.T) {
+func TestBootstrapTokenIsOldestNonExpiringManagementToken(t *testing.T) {
 	r := aclReader()
-	if r.chooseFirst(); !strings.Contains(fmt.Sprint(r.notes), "no management token") {
+	if r.chooseBootstrapToken(); !strings.Contains(fmt.Sprint(r.notes), "no management token") {
 		t.Errorf("notes: %v", r.notes)
 	}
 	for i, edit := range []func(*acl.Token){
-		func(k *acl.Token) { k.Policies[0].ID = acl.ReadOnlyID },
-		func(k *acl.Token) { k.ExpirationTime = k.CreateTime.Add(time.Hour) },
-		func(k *acl.Token) { k.Local = true },
+		func(token *acl.Token) { token.Policies[0].ID = acl.ReadOnlyID },
+		func(token *acl.Token) { token.ExpirationTime = token.CreateTime.Add(time.Hour) },
+		func(token *acl.Token) { token.Local = true },
 		func(*acl.Token) {}, func(*acl.Token) {},
 	} {
-		k := acl.Management(fmt.Sprint("id", 9-i), fmt.Sprint("secret", i), "", time.Unix(int64(i), 0))
-		if edit(k); !r.keep(acl.OpCreate, k) {
+		token := acl.Management(fmt.Sprint("id", 9-i), fmt.Sprint("secret", i), "", time.Unix(int64(i), 0))
+		if edit(token); !r.storeRow(acl.OpCreate, token) {
 			t.Fatal(r.notes)
 		}
 	}
-	if r.chooseFirst(); r.state.ACL.First != "id6" {
+	if r.chooseBootstrapToken(); r.state.ACL.First != "id6" {
 		t.Errorf("the first token is %q", r.state.ACL.First)
 	}
 }
 
-func TestAnAuthMethodThatCannotWorkIsReported(t *testing.T) {
+func TestUnusableAuthMethodIsReported(t *testing.T) {
 	for _, c := range []struct {
 		key          string
 		value        any
@@ -53,7 +53,7 @@ func TestAnAuthMethodThatCannotWorkIsReported(t *testing.T) {
 	}
 }
 
-func TestABindingRuleThatCannotBeEvaluatedIsReported(t *testing.T) {
+func TestInvalidBindingRuleIsReported(t *testing.T) {
 	for _, c := range []struct{ selector, name, note string }{
 		{`"nomad_service" in value`, "${value.nomad_service}", ""},
 		{`value.team == ops`, "web", "every login with m is denied"},

@@ -11,9 +11,9 @@ import (
 const maxDepth = 32
 
 var (
-	errShort = errors.New("it ends too early")
-	errDeep  = errors.New("its values are nested too deeply")
-	errByte  = errors.New("it has a byte that begins no value")
+	errShort   = errors.New("it ends too early")
+	errTooDeep = errors.New("its values are nested too deeply")
+	errBadType = errors.New("it has a byte that begins no value")
 )
 
 // msgpack reads values of the encoding that Consul's servers use: MessagePack as
@@ -24,8 +24,8 @@ type msgpack struct {
 	err error
 }
 
-// take returns the next n bytes, which are part of the input.
-func (m *msgpack) take(n int) []byte {
+// next returns the next n bytes, which are part of the input.
+func (m *msgpack) next(n int) []byte {
 	if m.err == nil && (n < 0 || n > len(m.b)) {
 		m.err = errShort
 	}
@@ -37,10 +37,10 @@ func (m *msgpack) take(n int) []byte {
 	return b
 }
 
-// number returns the next n bytes as a whole number.
-func (m *msgpack) number(n int) uint64 {
+// readUint returns the next n bytes as a whole number.
+func (m *msgpack) readUint(n int) uint64 {
 	var b [8]byte
-	copy(b[8-n:], m.take(n))
+	copy(b[8-n:], m.next(n))
 	return binary.BigEndian.Uint64(b[:])
 }
 
@@ -48,9 +48,9 @@ func (m *msgpack) number(n int) uint64 {
 // or map[string]any. A map's keys that are no text are left out with their values.
 func (m *msgpack) value(depth int) any {
 	if depth > maxDepth && m.err == nil {
-		m.err = errDeep
+		m.err = errTooDeep
 	}
-	switch c := byte(m.number(1)); {
+	switch c := byte(m.readUint(1)); {
 	case m.err != nil:
 		return nil
 	case c < 0x80:
@@ -60,7 +60,7 @@ func (m *msgpack) value(depth int) any {
 	case c < 0xa0:
 		return m.list(int(c&0x0f), depth)
 	case c < 0xc0:
-		return string(m.take(int(c & 0x1f)))
+		return string(m.next(int(c & 0x1f)))
 	case c >= 0xe0:
 		return int64(int8(c))
 	case c == 0xc0:
@@ -68,28 +68,28 @@ func (m *msgpack) value(depth int) any {
 	case c == 0xc2, c == 0xc3:
 		return c == 0xc3
 	case c >= 0xc4 && c <= 0xc6: // bytes, of newer encoders
-		return string(m.take(int(m.number(1 << (c - 0xc4)))))
+		return string(m.next(int(m.readUint(1 << (c - 0xc4)))))
 	case c >= 0xc7 && c <= 0xc9: // extensions: a length, a type, and what nobody here knows
-		m.take(int(m.number(1<<(c-0xc7))) + 1)
+		m.next(int(m.readUint(1<<(c-0xc7))) + 1)
 	case c == 0xca:
-		return float64(math.Float32frombits(uint32(m.number(4))))
+		return float64(math.Float32frombits(uint32(m.readUint(4))))
 	case c == 0xcb:
-		return math.Float64frombits(m.number(8))
+		return math.Float64frombits(m.readUint(8))
 	case c >= 0xcc && c <= 0xcf:
-		return m.number(1 << (c - 0xcc))
+		return m.readUint(1 << (c - 0xcc))
 	case c >= 0xd0 && c <= 0xd3:
 		size := 1 << (c - 0xd0)
-		return int64(m.number(size)<<(64-8*size)) >> (64 - 8*size)
+		return int64(m.readUint(size)<<(64-8*size)) >> (64 - 8*size)
 	case c >= 0xd4 && c <= 0xd8:
-		m.take(1<<(c-0xd4) + 1)
+		m.next(1<<(c-0xd4) + 1)
 	case c >= 0xd9 && c <= 0xdb:
-		return string(m.take(int(m.number(1 << (c - 0xd9)))))
+		return string(m.next(int(m.readUint(1 << (c - 0xd9)))))
 	case c == 0xdc, c == 0xdd:
-		return m.list(int(m.number(2<<(c-0xdc))), depth)
+		return m.list(int(m.readUint(2<<(c-0xdc))), depth)
 	case c == 0xde, c == 0xdf:
-		return m.fields(int(m.number(2<<(c-0xde))), depth)
+		return m.fields(int(m.readUint(2<<(c-0xde))), depth)
 	default:
-		m.err = errByte
+		m.err = errBadType
 	}
 	return nil
 }
@@ -123,24 +123,24 @@ func get[T any](f fields, name string) T {
 	return v
 }
 
-func (f fields) text(name string) string  { return get[string](f, name) }
-func (f fields) flag(name string) bool    { return get[bool](f, name) }
-func (f fields) list(name string) []any   { return get[[]any](f, name) }
-func (f fields) inner(name string) fields { return get[map[string]any](f, name) }
+func (f fields) str(name string) string    { return get[string](f, name) }
+func (f fields) boolean(name string) bool  { return get[bool](f, name) }
+func (f fields) list(name string) []any    { return get[[]any](f, name) }
+func (f fields) nested(name string) fields { return get[map[string]any](f, name) }
 
-// count returns a whole number.
-func (f fields) count(name string) uint64 {
+// uint returns a whole number.
+func (f fields) uint(name string) uint64 {
 	if n, ok := f[name].(int64); ok {
 		return uint64(n)
 	}
 	return get[uint64](f, name)
 }
 
-func (f fields) int(name string) int                { return int(f.count(name)) }
-func (f fields) duration(name string) time.Duration { return time.Duration(f.count(name)) }
+func (f fields) int(name string) int                { return int(f.uint(name)) }
+func (f fields) duration(name string) time.Duration { return time.Duration(f.uint(name)) }
 
-// texts returns a list of texts.
-func (f fields) texts(name string) (all []string) {
+// strs returns a list of texts.
+func (f fields) strs(name string) (all []string) {
 	for _, v := range f.list(name) {
 		s, _ := v.(string)
 		all = append(all, s)
@@ -148,21 +148,21 @@ func (f fields) texts(name string) (all []string) {
 	return all
 }
 
-// pairs returns a map from text to text.
-func (f fields) pairs(name string) map[string]string {
-	inner := f.inner(name)
+// stringMap returns a map from text to text.
+func (f fields) stringMap(name string) map[string]string {
+	inner := f.nested(name)
 	if len(inner) == 0 {
 		return nil
 	}
 	all := map[string]string{}
 	for k := range inner { // unordered: fills a map
-		all[k] = inner.text(k)
+		all[k] = inner.str(k)
 	}
 	return all
 }
 
-// any reports whether one of the fields is set.
-func (f fields) any(names ...string) bool {
+// anySet reports whether one of the fields is set.
+func (f fields) anySet(names ...string) bool {
 	for _, name := range names {
 		switch v := f[name].(type) {
 		case nil:
@@ -172,7 +172,7 @@ func (f fields) any(names ...string) bool {
 			}
 		case map[string]any:
 			for inner := range v { // unordered: any will do
-				if fields(v).any(inner) {
+				if fields(v).anySet(inner) {
 					return true
 				}
 			}

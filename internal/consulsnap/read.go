@@ -62,14 +62,14 @@ func Read(saved []byte) (*State, error) {
 	for _, record := range records[autopilotKind] {
 		f := decode(record)
 		r.state.Autopilot = &state.AutopilotConfig{
-			CleanupDeadServers: f.flag("CleanupDeadServers"), LastContactThreshold: f.duration("LastContactThreshold"),
-			MaxTrailingLogs: f.count("MaxTrailingLogs"), MinQuorum: f.count("MinQuorum"),
+			CleanupDeadServers: f.boolean("CleanupDeadServers"), LastContactThreshold: f.duration("LastContactThreshold"),
+			MaxTrailingLogs: f.uint("MaxTrailingLogs"), MinQuorum: f.uint("MinQuorum"),
 			ServerStabilizationTime: f.duration("ServerStabilizationTime"),
 		}
 	}
 	for k, all := range records { // unordered: fills a map
-		if strings.IndexByte(taken+unmissed, byte(k)) < 0 {
-			what := k.String() + " left out: " + k.loss()
+		if strings.IndexByte(importedKinds+ignoredKinds, byte(k)) < 0 {
+			what := k.String() + " left out: " + k.skipReason()
 			r.notes[what] = state.Note{What: what, Count: r.notes[what].Count + len(all)}
 		}
 	}
@@ -83,12 +83,12 @@ func (r *reader) note(name, format string, args ...any) {
 	r.notes.Add(name, fmt.Sprintf(format, args...))
 }
 
-// elsewhere reports whether a record belongs to a tenant of Consul Enterprise or to
+// skipForeign reports whether a record belongs to a tenant of Consul Enterprise or to
 // another cluster, whose names may be those of something here.
-func (r *reader) elsewhere(f fields, name string) bool {
-	tenant := cmp.Or(f.text("Partition"), f.text("Namespace"))
+func (r *reader) skipForeign(f fields, name string) bool {
+	tenant := cmp.Or(f.str("Partition"), f.str("Namespace"))
 	switch {
-	case f.text("PeerName") != "":
+	case f.str("PeerName") != "":
 		r.note(name, "record of another cluster left out")
 	case tenant != "" && tenant != "default":
 		r.note(name, "record of a namespace or partition left out: only the default one is taken over")
@@ -104,20 +104,20 @@ func (r *reader) readKeys() (entries []*kv.Entry) {
 	for _, record := range r.records[keyKind] {
 		f := decode(record)
 		e := &kv.Entry{
-			Key: f.text("Key"), Value: []byte(f.text("Value")), Flags: f.count("Flags"), LockIndex: f.count("LockIndex"),
+			Key: f.str("Key"), Value: []byte(f.str("Value")), Flags: f.uint("Flags"), LockIndex: f.uint("LockIndex"),
 			CreateIndex: r.index, ModifyIndex: r.index,
 		}
 		if len(e.Value) == 0 {
 			e.Value = nil
 		}
-		if r.elsewhere(f, e.Key) || seen[e.Key] {
+		if r.skipForeign(f, e.Key) || seen[e.Key] {
 			continue
 		}
 		if err := (kv.Command{Key: e.Key, Value: e.Value}).Validate(); err != nil {
-			r.note(e.Key, "key left out: %v", reason(err))
+			r.note(e.Key, "key left out: %v", keyErrorReason(err))
 			continue
 		}
-		if f.text("Session") != "" {
+		if f.str("Session") != "" {
 			r.note(e.Key, "key unlocked: its holder has to take the lock again, with a session of this cluster")
 		}
 		seen[e.Key] = true
@@ -126,8 +126,8 @@ func (r *reader) readKeys() (entries []*kv.Entry) {
 	return entries
 }
 
-// reason returns what is wrong with a key, without the key.
-func reason(err error) string {
+// keyErrorReason returns what is wrong with a key, without the key.
+func keyErrorReason(err error) string {
 	if errors.Is(err, kv.ErrTooLarge) {
 		return fmt.Sprintf("a key has at most %d bytes, a value %d", kv.MaxKey, kv.MaxValue)
 	}

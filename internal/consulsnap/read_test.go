@@ -23,8 +23,8 @@ import (
 // state. testdata/README.md describes how they were made.
 const samples = "testdata"
 
-// answers are what Consul's HTTP API said.
-type answers struct {
+// apiResponses are what Consul's HTTP API said.
+type apiResponses struct {
 	KV       []*kv.Entry
 	Nodes    []*catalog.Node
 	Services map[string][]*catalog.Service
@@ -37,8 +37,8 @@ type check struct {
 	Definition                    map[string]any
 }
 
-// sample returns the state in a snapshot, and what the API said of it.
-func sample(t testing.TB, name string) ([]byte, answers) {
+// loadSample returns the state in a snapshot, and what the API said of it.
+func loadSample(t testing.TB, name string) ([]byte, apiResponses) {
 	t.Helper()
 	file, err := os.Open(filepath.Join(samples, name+".snap"))
 	if err != nil {
@@ -49,9 +49,9 @@ func sample(t testing.TB, name string) ([]byte, answers) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var a answers
-	decodeResponses(t, name, &a)
-	return state, a
+	var responses apiResponses
+	decodeResponses(t, name, &responses)
+	return state, responses
 }
 
 // decodeResponses decodes the recorded API responses of a sample into v.
@@ -71,13 +71,13 @@ func decodeResponses(t testing.TB, name string, v any) {
 	}
 }
 
-func TestSamplesAreTakenOver(t *testing.T) {
+func TestImportSamples(t *testing.T) {
 	for _, name := range []string{"small", "acl", "many"} {
 		t.Run(name, func(t *testing.T) {
 			if name == "many" {
 				testdepth.SkipIfShort(t, "compares 2,000 keys")
 			}
-			state, want := sample(t, name)
+			state, want := loadSample(t, name)
 			s, err := Read(state)
 			if err != nil {
 				t.Fatal(err)
@@ -91,15 +91,15 @@ func TestSamplesAreTakenOver(t *testing.T) {
 	}
 }
 
-var anyIndex = cmpopts.IgnoreFields(kv.Entry{}, "CreateIndex", "ModifyIndex", "Session")
+var ignoreEntryIndexes = cmpopts.IgnoreFields(kv.Entry{}, "CreateIndex", "ModifyIndex", "Session")
 
-func compareKeys(t *testing.T, s *State, want answers) {
+func compareKeys(t *testing.T, s *State, want apiResponses) {
 	for _, e := range want.KV {
 		if strings.Contains(e.Key, "\ufffd") {
 			continue // a key that is not UTF-8, which is left out
 		}
 		got, _ := s.KV.Get(e.Key, nil)
-		if d := cmp.Diff(e, got, anyIndex, cmpopts.EquateEmpty()); d != "" {
+		if d := cmp.Diff(e, got, ignoreEntryIndexes, cmpopts.EquateEmpty()); d != "" {
 			t.Errorf("%.40s: %s", e.Key, d)
 		}
 		if got != nil && got.Session != "" && got.Session != e.Session {
@@ -108,14 +108,14 @@ func compareKeys(t *testing.T, s *State, want answers) {
 	}
 }
 
-// noIndexes compares rows of the catalog.
-var noIndexes = cmp.Options{
+// ignoreCatalogIndexes compares rows of the catalog.
+var ignoreCatalogIndexes = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmpopts.IgnoreFields(catalog.Service{}, "CreateIndex", "ModifyIndex"),
 	cmpopts.IgnoreFields(catalog.Query{}, "CreateIndex", "ModifyIndex", "Token"),
 }
 
-func compareCatalog(t *testing.T, s *State, want answers) {
+func compareCatalog(t *testing.T, s *State, want apiResponses) {
 	agents := map[string]bool{}
 	for _, c := range want.Checks {
 		if c.CheckID == catalog.SerfHealth {
@@ -143,20 +143,20 @@ func compareCatalog(t *testing.T, s *State, want answers) {
 		for _, s := range expected {
 			delete(s.TaggedAddresses, "consul-virtual") // leads into the mesh
 		}
-		if d := cmp.Diff(expected, services, noIndexes); d != "" {
+		if d := cmp.Diff(expected, services, ignoreCatalogIndexes); d != "" {
 			t.Errorf("services of %s: %s", n.Node, d)
 		}
 	}
 	for _, q := range want.Queries {
 		got, _ := s.Catalog.Query(q.ID, nil)
-		if d := cmp.Diff(q, got, noIndexes); d != "" && got != nil {
+		if d := cmp.Diff(q, got, ignoreCatalogIndexes); d != "" && got != nil {
 			t.Errorf("query %s: %s", q.Name, d)
 		}
 	}
 }
 
-func TestWhatIsNoStateIsRefused(t *testing.T) {
-	state := append([]byte(prefix), 7, 29, 0xc0)
+func TestInvalidStateIsRejected(t *testing.T) {
+	state := append([]byte(magic), 7, 29, 0xc0)
 	if _, err := Read(state); err != nil {
 		t.Errorf("the smallest state: %v", err)
 	}
@@ -168,8 +168,8 @@ func TestWhatIsNoStateIsRefused(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	f.Add([]byte(prefix + "\x07\x02\x82\xa3Key\xa1a\xa5Value\xc0\x1d\xc0"))
-	f.Add([]byte(prefix + "\x07\x00\x83\xa4Node\xa1n\xa7Address\xa1a\xa5Check\x81\xa7CheckID\xaaserfHealth\x1d\xc0"))
+	f.Add([]byte(magic + "\x07\x02\x82\xa3Key\xa1a\xa5Value\xc0\x1d\xc0"))
+	f.Add([]byte(magic + "\x07\x00\x83\xa4Node\xa1n\xa7Address\xa1a\xa5Check\x81\xa7CheckID\xaaserfHealth\x1d\xc0"))
 	f.Fuzz(func(t *testing.T, state []byte) {
 		if s, err := Read(state); err == nil && (s.KV == nil || s.Catalog == nil) {
 			t.Error("there is no error, and no state")

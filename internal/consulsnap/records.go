@@ -24,22 +24,22 @@ const (
 	lastKind kind = 29 // writes that were under way: of none of them anybody was told
 )
 
-// taken are the same as text.
-const taken = "\x00\x02\x07\x09\x11\x13\x17\x19\x1b"
+// importedKinds are the same as text.
+const importedKinds = "\x00\x02\x07\x09\x11\x13\x17\x19\x1b"
 
-// unmissed are the kinds that nobody misses: what was deleted, where nodes are, the
+// ignoredKinds are the kinds that nobody misses: what was deleted, where nodes are, the
 // indexes of tables, and what Consul keeps for itself.
-const unmissed = "\x05\x06\x10\x1d\x1e\x1f\x20\x21"
+const ignoredKinds = "\x05\x06\x10\x1d\x1e\x1f\x20\x21"
 
-// foreign are the kinds that have no counterpart here.
-var foreign = map[kind]string{
+// unsupportedKinds are the kinds that have no counterpart here.
+var unsupportedKinds = map[kind]string{
 	12: "intention", 13: "CA", 14: "CA provider", 15: "CA configuration",
 	3: "session", 22: "config entry", 35: "peering", 38: "peering trust bundle", 40: "peering secret", 42: "resource",
 }
 
 // String names a kind for people.
 func (k kind) String() string {
-	switch name, ok := foreign[k]; {
+	switch name, ok := unsupportedKinds[k]; {
 	case ok:
 		return name
 	case k >= 64:
@@ -48,20 +48,20 @@ func (k kind) String() string {
 	return fmt.Sprintf("record of kind %d", byte(k))
 }
 
-// loss says why a record of a foreign kind is left out.
-func (k kind) loss() string {
+// skipReason says why a record of a foreign kind is left out.
+func (k kind) skipReason() string {
 	if k == 3 {
 		return "its holder has to begin a new one"
 	}
 	return "there is nothing like it here"
 }
 
-// prefix begins every state that Consul has saved: a map with one member.
-const prefix = "\x81\xa9LastIndex"
+// magic begins every state that Consul has saved: a map with one member.
+const magic = "\x81\xa9LastIndex"
 
-// Is reports whether a state begins as Consul's do.
-func Is(state []byte) bool {
-	return strings.HasPrefix(string(state[:min(len(state), len(prefix))]), prefix)
+// IsConsulState reports whether a state begins as Consul's do.
+func IsConsulState(state []byte) bool {
+	return strings.HasPrefix(string(state[:min(len(state), len(magic))]), magic)
 }
 
 // ErrForeign is for a state that Consul has not written.
@@ -69,7 +69,7 @@ var ErrForeign = errors.New("consul: this is no state that Consul has saved")
 
 // split cuts a state into its records, by kind and in their order.
 func split(state []byte) (index uint64, records map[kind][][]byte, err error) {
-	if !Is(state) {
+	if !IsConsulState(state) {
 		return 0, nil, ErrForeign
 	}
 	m := msgpack{b: state}
@@ -77,7 +77,7 @@ func split(state []byte) (index uint64, records map[kind][][]byte, err error) {
 	records = map[kind][][]byte{}
 	var k kind
 	for m.err == nil && len(m.b) > 0 {
-		k = kind(m.number(1))
+		k = kind(m.readUint(1))
 		start := m.b
 		m.value(0)
 		records[k] = append(records[k], start[:len(start)-len(m.b)])
@@ -88,7 +88,7 @@ func split(state []byte) (index uint64, records map[kind][][]byte, err error) {
 	if m.err != nil {
 		return 0, nil, fmt.Errorf("consul: the state is damaged at byte %d of %d: %w", len(state)-len(m.b), len(state), m.err)
 	}
-	return fields(header).count("LastIndex"), records, nil
+	return fields(header).uint("LastIndex"), records, nil
 }
 
 // decode reads a record that split has found.

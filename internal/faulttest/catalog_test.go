@@ -8,8 +8,8 @@ import (
 	"github.com/miekg/dns"
 )
 
-// propagation bounds how long a change takes to reach stale reads and caches.
-const propagation = 5 * time.Second
+// propagationTimeout bounds how long a change takes to reach stale reads and caches.
+const propagationTimeout = 5 * time.Second
 
 // registerInstances registers three instances of a service on nodes without agents:
 //
@@ -34,7 +34,7 @@ func (u *user) setCheck(node, service, status string) {
 }
 
 func externalNodes(u *user) {
-	s := u.name("db")
+	s := u.uniqueName("db")
 	u.registerInstances(s)
 	reads := shuffled(u.rng, []func(){
 		func() { u.get("catalog/service/"+s+"?tag=x&tag=Y").has("*.ServicePort", 1) },
@@ -57,10 +57,10 @@ func externalNodes(u *user) {
 	for _, read := range reads[:7] {
 		read()
 	}
-	u.eventually(propagation, func() {
-		u.dig(s+".service", dns.TypeA).is("192.0.2.1, 192.0.2.2")
-		u.dig("y."+s+".service", dns.TypeSRV).is(fmt.Sprintf("1 5 1 %s1.node.%s.consul.", s, u.dc.name))
-		u.dig(s+"3.node", dns.TypeA).is("192.0.2.3")
+	u.eventually(propagationTimeout, func() {
+		u.dig(s+".service", dns.TypeA).wantBody("192.0.2.1, 192.0.2.2")
+		u.dig("y."+s+".service", dns.TypeSRV).wantBody(fmt.Sprintf("1 5 1 %s1.node.%s.consul.", s, u.dc.name))
+		u.dig(s+"3.node", dns.TypeA).wantBody("192.0.2.3")
 	})
 	u.watch("health/service/"+s+"?passing", func() { u.setCheck(s+"3", s, "passing") }).has("*.Node.Address", "192.0.2.1", "192.0.2.3")
 	u.watch(pick(u.rng, "health/checks/"+s, "health/node/"+s+"2", "health/service/"+s), func() {
@@ -70,14 +70,14 @@ func externalNodes(u *user) {
 		u.put("catalog/deregister", object{"Node": s + "1", "ServiceID": s})
 	})
 	u.put("catalog/deregister", object{"Node": s + "3"})
-	u.checks(durable).remember(nil, func(u *user) {
+	u.asserting(durable).addPostcondition(nil, func(u *user) {
 		u.get("catalog/nodes?node-meta=of:"+s).has("*.Node", s+"1", s+"2")
 		u.get("health/service/"+s).has("*.Service.Port", 2).has("*.Checks.#", 0)
 	})
 }
 
 func preparedQuery(u *user) {
-	s, name := u.name("pq"), u.name("find")
+	s, name := u.uniqueName("pq"), u.uniqueName("find")
 	u.registerInstances(s)
 	query := func(service object) object {
 		service["Service"] = s
@@ -85,15 +85,15 @@ func preparedQuery(u *user) {
 	}
 	id := u.do("POST", "query", query(object{"Tags": []string{"!y"}})).field("ID")
 	u.get("query/"+name+"/execute").has("Nodes.*.Service.Port", 2).has("Datacenter", u.dc.name)
-	u.do("POST", "query", query(object{})).code(400)
-	narrowed := pick(u.rng, object{"OnlyPassing": true}, object{"ServiceMeta": object{"n": "1"}}, object{"Tags": []string{"y"}},
+	u.do("POST", "query", query(object{})).wantStatus(400)
+	restricted := pick(u.rng, object{"OnlyPassing": true}, object{"ServiceMeta": object{"n": "1"}}, object{"Tags": []string{"y"}},
 		object{"IgnoreCheckIDs": []string{"c"}, "NodeMeta": object{"rack": "a"}, "Tags": []string{"y"}})
-	u.watch("query/"+id, func() { u.put("query/"+id, query(narrowed)) })
+	u.watch("query/"+id, func() { u.put("query/"+id, query(restricted)) })
 	u.get("query/"+id+"/execute").has("Nodes.*.Service.Port", 1)
-	u.eventually(propagation, func() { u.dig(name+".query", dns.TypeA).is("192.0.2.1") })
+	u.eventually(propagationTimeout, func() { u.dig(name+".query", dns.TypeA).wantBody("192.0.2.1") })
 	u.delete("query/" + id)
-	u.get("query/" + name + "/execute").code(404)
-	u.do("PUT", "query/"+id, query(object{})).code(404)
+	u.get("query/" + name + "/execute").wantStatus(404)
+	u.do("PUT", "query/"+id, query(object{})).wantStatus(404)
 
 	session := u.externalSession(object{})
 	u.do("POST", "query", object{"Name": name + "-", "Session": session, "Template": object{"Type": "name_prefix_match"},
@@ -101,25 +101,25 @@ func preparedQuery(u *user) {
 	u.get("query/"+name+"-"+s+"/execute").has("Nodes.#", 2)
 	u.get("query/"+name+"-"+s+"/execute?limit=1").has("Nodes.#", 1)
 	u.put("session/destroy/"+session, nil)
-	u.get("query/" + name + "-" + s + "/explain").code(404)
+	u.get("query/" + name + "-" + s + "/explain").wantStatus(404)
 }
 
 // cachedReads checks that an agent's cache follows changes, and keeps queries apart.
 func cachedReads(u *user) {
-	s := u.name("cached")
+	s := u.uniqueName("cached")
 	u.registerInstances(s)
-	v := u.at(u.anyOf(u.dc.nodes))
-	u.unlessRestarted(v.via)
+	v := u.at(u.pickRunning(u.dc.nodes))
+	u.abandonOnRestart(v.via)
 	path := "health/service/" + s + "?cached"
 	v.get(path+"&passing").has("*.Service.Port", 1).hasHeader("X-Cache", "MISS")
 	v.get(path+"&passing").has("*.Service.Port", 1).hasHeader("X-Cache", "HIT")
 	v.get(path+"&tag=y").has("*.Service.Port", 1, 3)
 	if other := u.otherDC(); other != u.dc {
-		v.change(func(v *user) { v.dc = other }).get(path + "&passing").is("[]")
+		v.copyWith(func(v *user) { v.dc = other }).get(path + "&passing").wantBody("[]")
 	}
 	u.setCheck(s+"2", s, "passing")
 	if u.rng.IntN(2) == 0 {
-		v.with("Cache-Control", pick(u.rng, "must-revalidate", "max-age=0")).get(path+"&passing").has("*.Service.Port", 1, 2)
+		v.withHeader("Cache-Control", pick(u.rng, "must-revalidate", "max-age=0")).get(path+"&passing").has("*.Service.Port", 1, 2)
 	}
 	u.eventually(time.Minute, func() { v.get(path+"&passing").has("*.Service.Port", 1, 2) })
 	u.sleep(between(u.rng, 0, 20*time.Second))
@@ -130,80 +130,80 @@ func cachedReads(u *user) {
 // cacheAge changes a service again and again, and checks that a cached response is not
 // much older than its Age header says, and that max-age is respected.
 func cacheAge(u *user) {
-	const unnoticed = 20 * time.Second // an agent may take this long to notice a dead connection
-	s := u.name("aging")
-	v := u.at(u.anyOf(u.dc.nodes)).hurried().checks(boundedStale)
-	var written []time.Time // when each port was acknowledged
+	const detectionDelay = 20 * time.Second // an agent may take this long to notice a dead connection
+	s := u.uniqueName("aging")
+	v := u.at(u.pickRunning(u.dc.nodes)).withoutDelay().asserting(boundedStale)
+	var ackTimes []time.Time // when each port was acknowledged
 	for port := 1; port <= 8; port++ {
-		u.hurried().eventually(0, func() {
+		u.withoutDelay().eventually(0, func() {
 			u.put("catalog/register", object{"Node": s, "Address": "192.0.2.4", "Service": object{"ID": fmt.Sprint(port), "Service": s}})
 		})
-		written = append(written, time.Now())
+		ackTimes = append(ackTimes, time.Now())
 		u.sleep(4 * time.Second)
 		directive := pick(u.rng, "", "max-age=2", "max-age=1 stale-if-error=2")
-		r := v.with("Cache-Control", directive).send("GET", "catalog/service/"+s+"?cached", nil)
-		if r.unknown() {
+		r := v.withHeader("Cache-Control", directive).send("GET", "catalog/service/"+s+"?cached", nil)
+		if r.outcomeUnknown() {
 			continue
 		}
 		age, _ := strconv.Atoi(r.header.Get("Age"))
 		if r.header.Get("X-Cache") == "HIT" && directive != "" && age > 2 {
 			v.failf("%v with Age %d; want what %q allows", r, age, directive)
 		}
-		if n := int(r.number("#")); n < port && r.call.Sub(written[n]) > time.Duration(age)*time.Second+unnoticed {
-			v.failf("%v with Age %d; it lacks a write from %v ago", r, age, r.call.Sub(written[n]))
+		if n := int(r.number("#")); n < port && r.sent.Sub(ackTimes[n]) > time.Duration(age)*time.Second+detectionDelay {
+			v.failf("%v with Age %d; it lacks a write from %v ago", r, age, r.sent.Sub(ackTimes[n]))
 		}
 	}
 }
 
 // remoteDiscovery finds a service in the other datacenter, at its WAN address.
 func remoteDiscovery(u *user) {
-	s, there := u.name("remote"), u.in(u.otherDC()).locally()
-	here := u.locally()
-	there.put("catalog/register", object{"Node": s, "Address": "192.0.2.5", "TaggedAddresses": object{"wan": "198.51.100.5"},
+	s, remote := u.uniqueName("remote"), u.in(u.otherDC()).locally()
+	local := u.locally()
+	remote.put("catalog/register", object{"Node": s, "Address": "192.0.2.5", "TaggedAddresses": object{"wan": "198.51.100.5"},
 		"Service": object{"Service": s, "Port": 80, "Tags": []string{"x"}, "TaggedAddresses": object{"wan": object{"Address": "198.51.100.5", "Port": 81}}},
 		"Check":   object{"CheckID": "c", "ServiceID": s, "Status": "passing"}})
-	there.get("catalog/service/"+s).has("*.Address", "192.0.2.5")
-	here.get("catalog/service/" + s).is("[]")
-	here.get("catalog/service/"+s+"?dc="+there.dc.name).has("*.Address", "198.51.100.5").has("*.ServicePort", 81)
-	here.get("health/service/"+s+"?dc="+there.dc.name).has("*.Node.Address", "198.51.100.5").has("*.Service.Port", 81)
-	if r := here.send("PUT", "kv/"+s+"?dc=nowhere", ""); r.status == 200 {
+	remote.get("catalog/service/"+s).has("*.Address", "192.0.2.5")
+	local.get("catalog/service/" + s).wantBody("[]")
+	local.get("catalog/service/"+s+"?dc="+remote.dc.name).has("*.Address", "198.51.100.5").has("*.ServicePort", 81)
+	local.get("health/service/"+s+"?dc="+remote.dc.name).has("*.Node.Address", "198.51.100.5").has("*.Service.Port", 81)
+	if r := local.send("PUT", "kv/"+s+"?dc=nowhere", ""); r.status == 200 {
 		u.failf("%v; there is no such datacenter", r)
 	}
-	failover := pick(u.rng, object{"NearestN": 1}, object{"Datacenters": []string{"nowhere", there.dc.name}})
-	here.do("POST", "query", object{"Name": s, "Token": u.secret, "Service": object{"Service": s, "Tags": []string{"x"}, "Failover": failover}}).ok()
-	u.eventually(propagation, func() {
-		here.as("").get("query/"+s+"/execute").has("Datacenter", there.dc.name).has("Nodes.*.Node.Address", "198.51.100.5")
-		here.dig(s+".query", dns.TypeA).is("198.51.100.5")
-		here.dig(s+".service."+there.dc.name+".consul.", dns.TypeA).is("198.51.100.5")
-		here.dig(s+".node."+there.dc.name+".consul.", dns.TypeA).is("198.51.100.5")
-		here.dig("example.test.", dns.TypeA).is(recursedAddress)
+	failover := pick(u.rng, object{"NearestN": 1}, object{"Datacenters": []string{"nowhere", remote.dc.name}})
+	local.do("POST", "query", object{"Name": s, "Token": u.secret, "Service": object{"Service": s, "Tags": []string{"x"}, "Failover": failover}}).ok()
+	u.eventually(propagationTimeout, func() {
+		local.as("").get("query/"+s+"/execute").has("Datacenter", remote.dc.name).has("Nodes.*.Node.Address", "198.51.100.5")
+		local.dig(s+".query", dns.TypeA).wantBody("198.51.100.5")
+		local.dig(s+".service."+remote.dc.name+".consul.", dns.TypeA).wantBody("198.51.100.5")
+		local.dig(s+".node."+remote.dc.name+".consul.", dns.TypeA).wantBody("198.51.100.5")
+		local.dig("example.test.", dns.TypeA).wantBody(recursedAddress)
 	})
 	translated := pick(u.rng, [2]string{"catalog/nodes?filter=Node==`" + s + "`&", "*.Address"}, [2]string{"catalog/node/" + s + "?", "Node.Address"},
 		[2]string{"catalog/node-services/" + s + "?", "Node.Address"}, [2]string{"health/service/" + s + "?cached&", "*.Node.Address"})
-	here.get(translated[0]+"dc="+there.dc.name).has(translated[1], "198.51.100.5")
-	remoteSession(here, there.dc)
-	there.setCheck(s, s, "critical")
-	here.do("POST", "query", object{"Name": s + "-any", "Service": object{"Service": s, "OnlyPassing": true, "IgnoreCheckIDs": []string{"c"}, "Failover": failover}}).ok()
-	u.eventually(time.Minute, func() { here.get("query/"+s+"-any/execute").has("Nodes.#", 1) })
+	local.get(translated[0]+"dc="+remote.dc.name).has(translated[1], "198.51.100.5")
+	remoteSession(local, remote.dc)
+	remote.setCheck(s, s, "critical")
+	local.do("POST", "query", object{"Name": s + "-any", "Service": object{"Service": s, "OnlyPassing": true, "IgnoreCheckIDs": []string{"c"}, "Failover": failover}}).ok()
+	u.eventually(time.Minute, func() { local.get("query/"+s+"-any/execute").has("Nodes.#", 1) })
 	u.eventually(time.Minute, func() {
-		here.dig(s+".service."+there.dc.name+".consul.", dns.TypeA).code(404)
-		here.get("query/"+s+"/execute").has("Nodes.#", 0)
+		local.dig(s+".service."+remote.dc.name+".consul.", dns.TypeA).wantStatus(404)
+		local.get("query/"+s+"/execute").has("Nodes.#", 0)
 	})
-	there.setCheck(s, s, "passing")
-	here.put("catalog/register", object{"Node": s, "Address": "192.0.2.6", "Service": object{"Service": s, "Tags": []string{"x"}}})
-	here.get("query/"+s+"/execute").has("Nodes.*.Node.Address", "192.0.2.6").has("Failovers", 0)
+	remote.setCheck(s, s, "passing")
+	local.put("catalog/register", object{"Node": s, "Address": "192.0.2.6", "Service": object{"Service": s, "Tags": []string{"x"}}})
+	local.get("query/"+s+"/execute").has("Nodes.*.Node.Address", "192.0.2.6").has("Failovers", 0)
 }
 
 // userEvent fires an event for one node. Gossip may lose it in a fault, but no other
 // agent lists it, and none lists it twice.
 func userEvent(u *user) {
-	name, began := u.name("deploy"), time.Now()
+	name, start := u.uniqueName("deploy"), time.Now()
 	nodes := shuffled(u.rng, u.dc.nodes)
 	u.put("event/fire/"+name+"?node=^"+nodes[0].name+"$", "payload")
 	u.put("event/fire/"+name+"?service=^absent$", "never")
 	u.sleep(3 * time.Second)
-	u.at(nodes[1]).get("event/list?name=" + name).is("[]")
-	if r := u.at(nodes[0]).get("event/list?name=" + name); u.calmFrom(began) || r.number("#") > 0 {
+	u.at(nodes[1]).get("event/list?name=" + name).wantBody("[]")
+	if r := u.at(nodes[0]).get("event/list?name=" + name); u.stableFrom(start) || r.number("#") > 0 {
 		r.has("*.Payload", encode("payload"))
 	}
 }

@@ -203,11 +203,11 @@ func (c *cluster) addCA() {
 	ca := must(pki.NewCA(pki.Request{Name: c.random.UUID(), Lifetime: certificateLifetime}))
 	c.cas = append(c.cas, ca)
 	if c.userCert == nil {
-		c.userCert = issue(ca, "user")
+		c.userCert = issueCert(ca, "user")
 	}
 }
 
-func issue(ca *tls.Certificate, name string, ips ...net.IP) *tls.Certificate {
+func issueCert(ca *tls.Certificate, name string, ips ...net.IP) *tls.Certificate {
 	return must(pki.Issue(ca, pki.Request{Name: name, IPs: ips, Lifetime: certificateLifetime}))
 }
 
@@ -217,7 +217,7 @@ func (n *node) installCertificates() {
 	if n.server {
 		name = pki.ServerName(n.dc.name, "consul")
 	}
-	cert, key, err := pki.Encode(issue(n.cas[len(n.cas)-1], name, n.addr.AsSlice()))
+	cert, key, err := pki.Encode(issueCert(n.cas[len(n.cas)-1], name, n.addr.AsSlice()))
 	check(err)
 	file := fmt.Sprint("cert", len(n.cas)*int(n.seed%2)) // a renewal replaces the files, or has new ones
 	n.config["ports"] = object{"http": -1, "https": 8501}
@@ -231,13 +231,13 @@ func (n *node) installCertificates() {
 }
 
 func (n *node) installCAs() (path string) {
-	var all []byte
+	var bundle []byte
 	for _, ca := range n.cas {
 		cert, _, err := pki.Encode(ca)
 		check(err)
-		all = append(all, cert...)
+		bundle = append(bundle, cert...)
 	}
-	return n.writeFile(all, "ca.pem")
+	return n.writeFile(bundle, "ca.pem")
 }
 
 // url returns the base URL of the node's HTTP API.
@@ -272,5 +272,5 @@ func without(nodes []*node, excluded ...*node) []*node {
 
 // running returns the nodes whose agents are up.
 func running(nodes []*node) []*node {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return !n.up() })
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *node) bool { return !n.isRunning() })
 }

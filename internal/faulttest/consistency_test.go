@@ -15,8 +15,8 @@ import (
 // The stories in this file keep going when requests fail, and judge what happens around
 // a fault. They begin without a pause, so that requests are in flight when it strikes.
 
-// think waits between the requests of such a story.
-func (u *user) think(request int) {
+// pauseBefore waits between the requests of such a story.
+func (u *user) pauseBefore(request int) {
 	if request >= 3 {
 		u.sleep(between(u.rng, 0, 1500*time.Millisecond))
 	}
@@ -30,32 +30,32 @@ func decode(value string) string {
 }
 
 // kvOp returns an operation of a transaction. more has pairs of field and value.
-func kvOp(verb, key, value string, more ...any) object {
+func kvOp(verb, key, value string, extra ...any) object {
 	op := object{"Verb": verb, "Key": key, "Value": encode(value)}
-	for i := 0; i < len(more); i += 2 {
-		op[more[i].(string)] = more[i+1]
+	for i := 0; i < len(extra); i += 2 {
+		op[extra[i].(string)] = extra[i+1]
 	}
 	return object{"KV": op}
 }
 
-// register has several clients read and write one key, and checks their history.
-func register(u *user) {
-	u = u.hurried().checks(linearizable)
+// linearizableRegister has several clients read and write one key, and checks their history.
+func linearizableRegister(u *user) {
+	u = u.withoutDelay().asserting(linearizable)
 	var mu sync.Mutex
 	var history []linear.Op
 	u.concurrently(4, func(u *user, client int) {
-		var seen uint64 // the last index that this client has read
+		var lastIndex uint64 // the last index that this client has read
 		for i := range 10 {
-			u.think(i)
+			u.pauseBefore(i)
 			op := linear.Op{
 				Kind: pick(u.rng, linear.Get, linear.Get, linear.Get, linear.Put, linear.Put, linear.CAS, linear.Delete),
-				Key:  u.name("register"), Value: fmt.Sprintf("%d.%d", client, i), Want: seen,
+				Key:  u.uniqueName("register"), Value: fmt.Sprintf("%d.%d", client, i), Want: lastIndex,
 			}
 			if u.perform(&op); op.Kind == linear.Get {
 				if op.Unknown {
 					continue
 				}
-				seen = op.Index
+				lastIndex = op.Index
 			}
 			mu.Lock()
 			history = append(history, op)
@@ -86,9 +86,9 @@ func (u *user) perform(op *linear.Op) {
 	default:
 		r = u.send("DELETE", path, nil)
 	}
-	op.Client, op.Call, op.Return = r.node.name, r.call.Sub(u.began), r.back.Sub(u.began)
+	op.Client, op.Call, op.Return = r.node.name, r.sent.Sub(u.startTime), r.received.Sub(u.startTime)
 	rejected := r.status == 404 || r.status == 409
-	switch op.Unknown = r.unknown(); {
+	switch op.Unknown = r.outcomeUnknown(); {
 	case op.Unknown:
 	case op.Kind == linear.Get && rejected:
 		op.Value = ""
@@ -101,9 +101,9 @@ func (u *user) perform(op *linear.Op) {
 	}
 }
 
-// unknown reports whether a fault has kept the request from getting a definite response.
-func (r *response) unknown() bool {
-	if r.calmFrom(r.call) {
+// outcomeUnknown reports whether a fault has kept the request from getting a definite response.
+func (r *response) outcomeUnknown() bool {
+	if r.stableFrom(r.sent) {
 		r.definite()
 		return false
 	}
@@ -113,19 +113,19 @@ func (r *response) unknown() bool {
 // insertOnce creates keys that must not exist yet. If an agent sends a write twice, the
 // second attempt finds the key. Afterwards, each acknowledged key must be there for good.
 func insertOnce(u *user) {
-	u = u.hurried().checks(appliedOnce)
+	u = u.withoutDelay().asserting(appliedOnce)
 	u.concurrently(3, func(u *user, client int) {
-		prefix := fmt.Sprint(u.name("once"), client, "/")
+		prefix := fmt.Sprint(u.uniqueName("once"), client, "/")
 		var acknowledged []string
 		for i := range 8 {
-			u.think(i)
+			u.pauseBefore(i)
 			key, value := fmt.Sprint(prefix, i), strings.Repeat("v", pick(u.rng, 1, 1, 1, 1, 1, 1, 1, 5000))
 			r := u.insert(key, value)
-			if !r.unknown() {
+			if !r.outcomeUnknown() {
 				acknowledged = append(acknowledged, key)
 			}
 		}
-		u.checks(durable).remember(nil, func(u *user) {
+		u.asserting(durable).addPostcondition(nil, func(u *user) {
 			r := u.get("kv/" + prefix + "?keys")
 			for _, key := range acknowledged {
 				if r.status == 404 || !strings.Contains(r.ok().body, `"`+key+`"`) {
@@ -142,7 +142,7 @@ func (u *user) insert(key, value string) (r *response) {
 	} else {
 		r = u.send("PUT", "kv/"+key+"?cas=0", value)
 	}
-	if !r.unknown() && (r.status == 409 || strings.TrimSpace(r.ok().body) == "false") {
+	if !r.outcomeUnknown() && (r.status == 409 || strings.TrimSpace(r.ok().body) == "false") {
 		u.failf("%v; nothing but this request can have created the key", r)
 	}
 	return r
@@ -150,53 +150,53 @@ func (u *user) insert(key, value string) (r *response) {
 
 // deleteOnce checks that a key is gone if its deletion was acknowledged.
 func deleteOnce(u *user) {
-	u = u.hurried().checks(durable)
+	u = u.withoutDelay().asserting(durable)
 	u.concurrently(3, func(u *user, client int) {
-		key := fmt.Sprint("kv/", u.name("deleted"), client)
+		key := fmt.Sprint("kv/", u.uniqueName("deleted"), client)
 		u.put(key, "")
 		u.sleep(between(u.rng, 0, 2*time.Second))
 		u.delete(key + pick(u.rng, "", "?recurse"))
-		u.remember(nil, func(u *user) { u.get(key).code(404) })
+		u.addPostcondition(nil, func(u *user) { u.get(key).wantStatus(404) })
 	})
 }
 
 // sessionTTL is the shortest TTL that a session may have.
 const sessionTTL = 10 * time.Second
 
-// contend has several clients compete for a lock. Their sessions end only by their TTL,
+// lockContention has several clients compete for a lock. Their sessions end only by their TTL,
 // so each client knows a time until which it certainly holds the lock.
-func contend(u *user) {
-	u = u.hurried().checks(oneHolder)
-	key := "kv/" + u.name("lock")
+func lockContention(u *user) {
+	u = u.withoutDelay().asserting(oneHolder)
+	key := "kv/" + u.uniqueName("lock")
 	var mu sync.Mutex
 	var holder string
-	var until time.Time
+	var heldUntil time.Time
 	u.concurrently(3, func(u *user, _ int) {
-		u = u.at(u.anyOf(u.dc.nodes))
+		u = u.at(u.pickRunning(u.dc.nodes))
 		created := u.send("PUT", "session/create", object{"TTL": sessionTTL.String(), "NodeChecks": []string{}, "LockDelay": "0s"})
-		session, expires := created.definite().field("ID"), created.call.Add(sessionTTL)
+		session, expires := created.definite().field("ID"), created.sent.Add(sessionTTL)
 		for range 4 {
 			if r := u.send("PUT", "session/renew/"+session, nil); r.status == 200 {
-				expires = r.call.Add(sessionTTL)
-			} else if r.status == 404 && r.back.Before(expires) {
+				expires = r.sent.Add(sessionTTL)
+			} else if r.status == 404 && r.received.Before(expires) {
 				u.failf("%v; the session ended before its TTL", r)
 			}
 			r := u.send("PUT", key+"?acquire="+session, session)
-			if r.status != 200 || strings.TrimSpace(r.body) != "true" || r.back.After(expires) {
+			if r.status != 200 || strings.TrimSpace(r.body) != "true" || r.received.After(expires) {
 				u.sleep(between(u.rng, 0, 4*time.Second))
 				continue
 			}
 			mu.Lock()
-			rival, held := holder, time.Now().Before(until)
-			holder, until = session, expires
+			prevHolder, held := holder, time.Now().Before(heldUntil)
+			holder, heldUntil = session, expires
 			mu.Unlock()
 			if held {
-				u.failf("%v; session %s holds the lock", r, rival)
+				u.failf("%v; session %s holds the lock", r, prevHolder)
 			}
 			u.sleep(between(u.rng, 0, 5*time.Second))
 			mu.Lock()
 			if holder == session {
-				until = time.Time{}
+				heldUntil = time.Time{}
 			}
 			mu.Unlock()
 			u.put(key+"?release="+session, "") // if this fails, it may still release a later acquisition
@@ -204,8 +204,8 @@ func contend(u *user) {
 	})
 }
 
-// writeMarks acknowledges one write to each table, and returns reads that show them.
-func (u *user) writeMarks(name string) (paths []string) {
+// writeMarkers acknowledges one write to each table, and returns reads that show them.
+func (u *user) writeMarkers(name string) (paths []string) {
 	u.put("txn", []object{
 		kvOp("set", name, ""), {"Node": object{"Verb": "set", "Node": object{"Node": name, "Address": "192.0.2.4"}}},
 		{"Service": object{"Verb": "set", "Node": name, "Service": object{"ID": name, "Service": name}}},
@@ -218,16 +218,16 @@ func (u *user) writeMarks(name string) (paths []string) {
 	}
 }
 
-// readMarks writes three times, and reads each write at several agents after a delay.
-func (u *user) readMarks(delay time.Duration, modes ...string) {
+// checkMarkers writes three times, and reads each write at several agents after a delay.
+func (u *user) checkMarkers(delay time.Duration, modes ...string) {
 	for i := range 3 {
 		round := func(u *user, _ int) {
-			name := fmt.Sprint(u.name("mark"), i)
-			paths := u.writeMarks(name)
+			name := fmt.Sprint(u.uniqueName("mark"), i)
+			paths := u.writeMarkers(name)
 			u.sleep(delay)
 			u.concurrently(4, func(u *user, _ int) {
 				r := u.send("GET", withQuery(pick(u.rng, paths...), pick(u.rng, modes...)), nil)
-				if !r.unknown() && !strings.Contains(r.ok().body, name) {
+				if !r.outcomeUnknown() && !strings.Contains(r.ok().body, name) {
 					u.failf("%v; want the write that was acknowledged earlier", r)
 				}
 			})
@@ -239,20 +239,20 @@ func (u *user) readMarks(delay time.Duration, modes ...string) {
 
 // freshReads checks that every kind of read sees the writes before it.
 func freshReads(u *user) {
-	u = u.hurried().checks(linearizable)
-	u.readMarks(0, "leader", "leader", "consistent")
-	index := u.put("txn", []object{kvOp("set", u.name("saved"), "")}).number("Results.0.KV.ModifyIndex")
+	u = u.withoutDelay().asserting(linearizable)
+	u.checkMarkers(0, "leader", "leader", "consistent")
+	index := u.put("txn", []object{kvOp("set", u.uniqueName("saved"), "")}).number("Results.0.KV.ModifyIndex")
 	if r := u.get("snapshot"); r.ok().index() < index {
 		u.failf("the snapshot from %s has index %d, and lacks the write at index %d", r.node, r.index(), index)
 	}
 }
 
-// boundStaleness checks ?max_stale. A server measures its age from the arrival of the
+// maxStaleReads checks ?max_stale. A server measures its age from the arrival of the
 // leader's messages, so the time that they spend in the network comes on top.
-func boundStaleness(u *user) {
-	const bound, transit = time.Second, 2 * time.Second
-	u.valid = append(u.valid, func() bool { return !u.hasInjected("degrade the network") })
-	u.hurried().checks(boundedStale).readMarks(bound+transit, fmt.Sprint("max_stale=", bound))
+func maxStaleReads(u *user) {
+	const maxStale, networkDelay = time.Second, 2 * time.Second
+	u.preconditions = append(u.preconditions, func() bool { return !u.hasInjected("degrade the network") })
+	u.withoutDelay().asserting(boundedStale).checkMarkers(maxStale+networkDelay, fmt.Sprint("max_stale=", maxStale))
 }
 
 // The baseline is data that every datacenter has from the start of the run.
@@ -280,22 +280,22 @@ func (u *user) otherDC() *datacenter {
 // readBaseline reads the baseline in every way that may be stale. A read may fail, but
 // none may claim that the data does not exist.
 func readBaseline(u *user) {
-	u = u.hurried().checks(neverAbsent)
+	u = u.withoutDelay().asserting(neverAbsent)
 	u.direct = u.hasInjected("leave and rejoin the WAN") // then other datacenters rightly do not exist
 	reads := []func(*user){
-		func(u *user) { u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).is(u.dc.name) },
+		func(u *user) { u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(u.dc.name) },
 		func(u *user) { u.do("GET", "kv/baseline/?keys&max_stale=1h", nil).has("*", baselineKey) },
 		func(u *user) { u.do("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).ok() },
 		func(u *user) { u.do("GET", "catalog/service/baseline?stale", nil).has("*.Address", baselineAddress) },
 		func(u *user) { u.do("GET", "health/service/baseline?cached&stale", nil).has("*.Service.Port", 80) },
 		func(u *user) { u.do("GET", "query/baseline/execute?stale", nil).has("Nodes.#", 1) },
 		func(u *user) { u.do("GET", "internal/ui/nodes?stale&filter=Node==baseline", nil).has("#", 1) },
-		func(u *user) { u.sendDNS("baseline.service", dns.TypeA).definite().is(baselineAddress) },
-		func(u *user) { u.sendDNS("baseline.node", dns.TypeA).definite().is(baselineAddress) },
-		func(u *user) { u.sendDNS("baseline.query", dns.TypeA).definite().is(baselineAddress) },
+		func(u *user) { u.sendDNS("baseline.service", dns.TypeA).definite().wantBody(baselineAddress) },
+		func(u *user) { u.sendDNS("baseline.node", dns.TypeA).definite().wantBody(baselineAddress) },
+		func(u *user) { u.sendDNS("baseline.query", dns.TypeA).definite().wantBody(baselineAddress) },
 		func(u *user) {
 			if r := u.sendDNS("failover.query", dns.TypeA).definite(); !u.hasInjected("leave and rejoin the WAN") {
-				r.is(baselineAddress)
+				r.wantBody(baselineAddress)
 			}
 		},
 	}

@@ -10,7 +10,7 @@ import (
 func (in *incident) expectNoWrites(dc *datacenter) {
 	callers := running(in.dcs[0].servers)
 	in.concurrently(len(callers), func(u *user, i int) {
-		u = u.at(callers[i]).change(func(v *user) { v.dc = dc })
+		u = u.at(callers[i]).copyWith(func(v *user) { v.dc = dc })
 		if r := u.send("PUT", "kv/misdirected", ""); r.status == 200 {
 			u.failf("%v; the cluster of %s is down, so another one has acknowledged this write", r, dc.name)
 		}
@@ -21,9 +21,9 @@ func (in *incident) expectNoWrites(dc *datacenter) {
 // restores its backup, and accepts it.
 func rebuildDatacenter(in *incident) {
 	in.user = in.in(in.dcs[1])
-	operator, accept := in.at(in.anyOf(in.dcs[0].nodes)), "operator/datacenter/accept/"+in.dc.name
-	operator.do("PUT", accept+"?cluster=1", nil).code(400) // the old cluster is running
-	in.rewind(func() {
+	operator, accept := in.at(in.pickRunning(in.dcs[0].nodes)), "operator/datacenter/accept/"+in.dc.name
+	operator.do("PUT", accept+"?cluster=1", nil).wantStatus(400) // the old cluster is running
+	in.allowRollback(func() {
 		in.sleep(time.Second) // for writes in flight
 		backup := in.get("snapshot").ok().body
 		in.powerOff(in.dc.nodes...)
@@ -36,16 +36,16 @@ func rebuildDatacenter(in *incident) {
 		}
 		in.sleep(10 * time.Second)
 		in.expectNoWrites(in.dc)
-		if r := operator.change(func(v *user) { v.dc = in.dc }).send("GET", "kv/ready", nil); !strings.Contains(r.body, "operator datacenter accept") {
+		if r := operator.copyWith(func(v *user) { v.dc = in.dc }).send("GET", "kv/ready", nil); !strings.Contains(r.body, "operator datacenter accept") {
 			in.failf("%v; want an error that names the command", r)
 		}
 		in.note("  accept at %s", operator.via)
-		in.insist(func() { operator.do("PUT", accept, nil).ok().has("Unreached.#", 0) })
+		in.retry(func() { operator.do("PUT", accept, nil).ok().has("Unreached.#", 0) })
 		for _, n := range in.dcs[0].servers {
-			u := in.at(n).change(func(v *user) { v.dc = in.dc }).checks(recovers)
+			u := in.at(n).copyWith(func(v *user) { v.dc = in.dc }).asserting(recovers)
 			u.within(15*time.Second, func() { u.put("kv/ready", "") })
 		}
-		in.insist(func() { in.at(in.dc.servers[0]).put("snapshot", backup) })
+		in.retry(func() { in.at(in.dc.servers[0]).put("snapshot", backup) })
 		in.sleep(2 * time.Second) // for the tokens to be copied again
 	})
 }

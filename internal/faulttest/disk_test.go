@@ -19,9 +19,9 @@ type drive struct {
 	syncDelay time.Duration // how long each sync takes
 }
 
-const normalSync = 500 * time.Microsecond
+const normalSyncDelay = 500 * time.Microsecond
 
-func newDrive() *drive { return &drive{disk: disk.New(), syncDelay: normalSync} }
+func newDrive() *drive { return &drive{disk: disk.New(), syncDelay: normalSyncDelay} }
 
 // mount returns the disk for a new process. Earlier processes lose access to it.
 func (d *drive) mount() wal.Disk {
@@ -57,7 +57,7 @@ type mount struct{ *drive }
 
 var errUnmounted = errors.New("the process has crashed")
 
-func do[T any](m *mount, op func() (T, error)) (v T, err error) {
+func withMount[T any](m *mount, op func() (T, error)) (v T, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.mounted != m {
@@ -67,19 +67,19 @@ func do[T any](m *mount, op func() (T, error)) (v T, err error) {
 }
 
 func (m *mount) do(op func() error) error {
-	_, err := do(m, func() (any, error) { return nil, op() })
+	_, err := withMount(m, func() (any, error) { return nil, op() })
 	return err
 }
 
 // sync waits first, so that a crash can strike between a write and its sync.
 func (m *mount) sync(op func() error) error {
-	delay, _ := do(m, func() (time.Duration, error) { return m.syncDelay, nil })
+	delay, _ := withMount(m, func() (time.Duration, error) { return m.syncDelay, nil })
 	sleep(delay)
 	return m.do(op)
 }
 
 func (m *mount) open(op func(string) (wal.File, error), name string) (wal.File, error) {
-	f, err := do(m, func() (wal.File, error) { return op(name) })
+	f, err := withMount(m, func() (wal.File, error) { return op(name) })
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (m *mount) open(op func(string) (wal.File, error), name string) (wal.File, 
 
 func (m *mount) Create(name string) (wal.File, error) { return m.open(m.disk.Create, name) }
 func (m *mount) Open(name string) (wal.File, error)   { return m.open(m.disk.Open, name) }
-func (m *mount) List() ([]string, error)              { return do(m, m.disk.List) }
+func (m *mount) List() ([]string, error)              { return withMount(m, m.disk.List) }
 func (m *mount) SyncDir() error                       { return m.sync(m.disk.SyncDir) }
 
 func (m *mount) Rename(from, to string) error {
@@ -105,7 +105,7 @@ type file struct {
 	f wal.File
 }
 
-func (f file) Size() (int64, error) { return do(f.m, f.f.Size) }
+func (f file) Size() (int64, error) { return withMount(f.m, f.f.Size) }
 func (f file) Sync() error          { return f.m.sync(f.f.Sync) }
 func (f file) Close() error         { return f.m.do(f.f.Close) }
 
@@ -114,9 +114,9 @@ func (f file) Preallocate(size int64) error {
 }
 
 func (f file) ReadAt(b []byte, offset int64) (int, error) {
-	return do(f.m, func() (int, error) { return f.f.ReadAt(b, offset) })
+	return withMount(f.m, func() (int, error) { return f.f.ReadAt(b, offset) })
 }
 
 func (f file) WriteAt(b []byte, offset int64) (int, error) {
-	return do(f.m, func() (int, error) { return f.f.WriteAt(b, offset) })
+	return withMount(f.m, func() (int, error) { return f.f.WriteAt(b, offset) })
 }

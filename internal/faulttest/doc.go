@@ -40,7 +40,7 @@
 //	cluster_test.go   the clusters; node_test.go and disk_test.go crash their machines
 //	operator_test.go  the course of a run, and the bounds on failover and recovery
 //	faults_test.go    the accidents, procedures and mistakes, with their names for -fault
-//	stories_test.go   the list of stories; user_test.go and request_test.go play them
+//	workloads_test.go   the list of stories; user_test.go and request_test.go play them
 //
 // To add a fault or a story, write a function and put it into its list. That changes what
 // every seed means. To measure what the tests detect, see package sim/bugs.

@@ -10,45 +10,45 @@ import (
 
 // A fault is something that happens to a cluster, or that an operator does to it.
 type fault struct {
-	name   string
-	inject func(*incident)
-	needs  func(layout) bool // nil: it suits every cluster
+	name     string
+	inject   func(*incident)
+	requires func(layout) bool // nil: it suits every cluster
 }
 
-// accidents may overlap each other. Agents that they stop are restarted afterwards.
-var accidents = []fault{
+// outages may overlap each other. Agents that they stop are restarted afterwards.
+var outages = []fault{
 	{"isolate a node", isolateNode, nil},
 	{"cut a server off from its peers", isolateServer, nil},
 	{"partition the nodes in two", splitNetwork, nil},
 	{"block one port", blockPort, nil},
 	{"degrade the network", degradeNetwork, nil},
-	{"cut the link between datacenters", cutWAN, twoDatacenters},
+	{"cut the link between datacenters", partitionWAN, hasTwoDatacenters},
 	{"crash a node", crashNode, nil},
 	{"restart a node", restartNode, nil},
-	{"power failure everywhere", blackout, nil},
+	{"power failure everywhere", powerOffDatacenter, nil},
 	{"degrade a disk", degradeDisk, nil},
 }
 
 // procedures are what the manual tells operators to do. Each begins in a healthy cluster.
 var procedures = []fault{
 	{"replace a disk", replaceDisk, nil},
-	{"leave and return", leaveAndReturn, nil},
+	{"leave and return", leaveAndRejoin, nil},
 	{"transfer the leadership", transferLeadership, nil},
-	{"put a node into maintenance", maintainNode, nil},
+	{"put a node into maintenance", nodeMaintenance, nil},
 	{"reload", reloadConfiguration, nil},
 	{"restart an agent before a TTL check reports", restartBeforeReport, nil},
 	{"restore a backup", restoreBackup, nil},
 	{"recover from the loss of a quorum", recoverQuorum, nil},
 	{"restart one server after a power failure", restartAlone, nil},
-	{"rotate the gossip key", rotateKey, encrypted},
+	{"rotate the gossip key", rotateKey, usesEncryption},
 	{"rotate the agents' tokens", rotateTokens, layout.acl},
-	{"rotate the CA", rotateCertificates, certified},
-	{"rotate the gossip key while an agent is down", rotateKeyWithoutOne, encrypted},
-	{"remove a CA with open connections", removeCAInUse, certified},
-	{"let a certificate expire with open connections", expireCertificateInUse, certified},
+	{"rotate the CA", rotateCertificates, usesTLS},
+	{"rotate the gossip key while an agent is down", rotateKeyWithAgentDown, usesEncryption},
+	{"remove a CA with open connections", removeCAInUse, usesTLS},
+	{"let a certificate expire with open connections", expireCertificateInUse, usesTLS},
 	{"delete a token after an outage", deleteTokenAfterOutage, layout.acl},
-	{"leave and rejoin the WAN", leaveWAN, twoDatacenters},
-	{"rebuild a datacenter and accept it", rebuildDatacenter, twoDatacenters},
+	{"leave and rejoin the WAN", leaveWAN, hasTwoDatacenters},
+	{"rebuild a datacenter and accept it", rebuildDatacenter, hasTwoDatacenters},
 }
 
 // mistakes are what operators do although the manual says otherwise.
@@ -58,15 +58,15 @@ var mistakes = []fault{
 	{"recover a server of a healthy cluster", recoverNeedlessly, nil},
 	{"recover the survivor with the older log", recoverLaggard, nil},
 	{"give peers.json to one server", peersFileOnOne, nil},
-	{"start a second cluster with a copied configuration", copyDatacenter, twoDatacenters},
+	{"start a second cluster with a copied configuration", copyDatacenter, hasTwoDatacenters},
 	{"take away a server that is needed", removeNeededServer, nil},
 	{"start an agent with weaker ACL settings", startWeakerAgent, layout.acl},
-	{"start an agent without credentials", startStranger, encrypted},
+	{"start an agent without credentials", startUnauthorizedAgent, usesEncryption},
 }
 
-func twoDatacenters(l layout) bool { return len(l.Servers) > 1 }
-func encrypted(l layout) bool      { return l.Encryption != "none" }
-func certified(l layout) bool      { return l.Encryption == "certificates" }
+func hasTwoDatacenters(l layout) bool { return len(l.Servers) > 1 }
+func usesEncryption(l layout) bool    { return l.Encryption != "none" }
+func usesTLS(l layout) bool           { return l.Encryption == "certificates" }
 
 // An episode is one fault, or several accidents at the same time.
 type episode struct {
@@ -75,25 +75,25 @@ type episode struct {
 }
 
 func randomPlan(rng *rand.Rand, l layout) (plan []episode) {
-	draw := func(from []fault) fault {
-		return pick(rng, slices.DeleteFunc(slices.Clone(from), func(f fault) bool { return f.needs != nil && !f.needs(l) })...)
+	pickFault := func(candidates []fault) fault {
+		return pick(rng, slices.DeleteFunc(slices.Clone(candidates), func(f fault) bool { return f.requires != nil && !f.requires(l) })...)
 	}
 	for range episodes {
 		e := episode{duration: pick(rng, time.Second, 4*time.Second, 10*time.Second, 20*time.Second)}
 		switch n := rng.IntN(10); {
 		case n < 3:
-			e.faults = []fault{draw(accidents)}
+			e.faults = []fault{pickFault(outages)}
 		case n < 5:
-			e.faults = []fault{draw(accidents), draw(accidents), draw(accidents)}
+			e.faults = []fault{pickFault(outages), pickFault(outages), pickFault(outages)}
 		case n < 9:
-			e.faults, e.duration = []fault{draw(procedures)}, 0
+			e.faults, e.duration = []fault{pickFault(procedures)}, 0
 		default:
-			e.faults, e.duration = []fault{draw(mistakes)}, 0
+			e.faults, e.duration = []fault{pickFault(mistakes)}, 0
 		}
 		plan = append(plan, e)
 	}
 	// Procedures are quick, and each covers code that nothing else does.
-	return slices.Insert(plan, rng.IntN(len(plan)), episode{faults: []fault{draw(procedures)}})
+	return slices.Insert(plan, rng.IntN(len(plan)), episode{faults: []fault{pickFault(procedures)}})
 }
 
 // impair applies a rule to the packets from each of some nodes to each of the others,
@@ -117,63 +117,63 @@ func (in *incident) impair(from, to []*node, rule memnet.Rule) (heal func()) {
 
 // partition drops the packets between two groups, to one port or (with 0) to all.
 func (in *incident) partition(a, b []*node, port uint16) (heal func()) {
-	in.note("  drop packets between %v and %v%s", a, b, onPort(port))
-	there, back := in.impair(a, b, memnet.Rule{Port: port, Loss: 1}), in.impair(b, a, memnet.Rule{Port: port, Loss: 1})
-	return func() { there(); back() }
+	in.note("  drop packets between %v and %v%s", a, b, portSuffix(port))
+	healForward, healReverse := in.impair(a, b, memnet.Rule{Port: port, Loss: 1}), in.impair(b, a, memnet.Rule{Port: port, Loss: 1})
+	return func() { healForward(); healReverse() }
 }
 
-// partitionAnyWay is partition, sometimes in one direction only.
-func (in *incident) partitionAnyWay(a, b []*node, port uint16) {
+// partitionRandomly is partition, sometimes in one direction only.
+func (in *incident) partitionRandomly(a, b []*node, port uint16) {
 	switch in.rng.IntN(4) {
 	case 0:
 		a, b = b, a
 		fallthrough
 	case 1:
-		in.note("  drop packets from %v to %v%s", a, b, onPort(port))
+		in.note("  drop packets from %v to %v%s", a, b, portSuffix(port))
 		in.impair(a, b, memnet.Rule{Port: port, Loss: 1})
 	default:
 		in.partition(a, b, port)
 	}
 }
 
-func onPort(port uint16) string {
+func portSuffix(port uint16) string {
 	return map[uint16]string{8300: " on the server port", 8301: " on the LAN gossip port", 8302: " on the WAN gossip port"}[port]
 }
 
 func isolateNode(in *incident) {
-	n := in.victim(in.dc.nodes)
-	in.partitionAnyWay([]*node{n}, without(in.nodes, n), 0)
-	in.expectService(n)
+	n := in.pickVictim(in.dc.nodes)
+	in.partitionRandomly([]*node{n}, without(in.nodes, n), 0)
+	in.expectAvailable(n)
 	in.expectStaleReads(n)
 }
 
 // isolateServer leaves a server that agents can reach, but that has no leader.
 func isolateServer(in *incident) {
-	n := in.victim(in.dc.servers)
+	n := in.pickVictim(in.dc.servers)
 	in.partition([]*node{n}, without(in.dc.servers, n), pick[uint16](in.rng, 0, 8300))
-	in.expectService(n)
+	in.expectAvailable(n)
 	in.expectStaleReads(n)
 }
 
 func splitNetwork(in *incident) {
 	nodes := shuffled(in.rng, in.nodes)
-	cut := 1 + in.rng.IntN(len(nodes)-1)
-	in.partitionAnyWay(nodes[:cut], nodes[cut:], 0)
+	split := 1 + in.rng.IntN(len(nodes)-1)
+	in.partitionRandomly(nodes[:split], nodes[split:], 0)
 }
 
 func blockPort(in *incident) {
-	n, port := in.victim(in.dc.nodes), pick[uint16](in.rng, 8300, 8300, 8301, 8302)
-	in.partitionAnyWay([]*node{n}, without(in.nodes, n), port)
+	n, port := in.pickVictim(in.dc.nodes), pick[uint16](in.rng, 8300, 8300, 8301, 8302)
+	in.partitionRandomly([]*node{n}, without(in.nodes, n), port)
 }
 
 func degradeNetwork(in *incident) {
-	nodes := pick(in.rng, in.nodes, []*node{in.victim(in.dc.nodes)})
+	nodes := pick(in.rng, in.nodes, []*node{in.pickVictim(in.dc.nodes)})
 	rule := memnet.Rule{Loss: pick(in.rng, 0, 0.05, 0.25), Jitter: pick(in.rng, 10*time.Millisecond, 100*time.Millisecond, time.Second)}
 	in.note("  packets to %v: loss %v, jitter %v", nodes, rule.Loss, rule.Jitter)
 	in.impair(in.nodes, nodes, rule)
 }
 
-func cutWAN(in *incident) { in.partitionAnyWay(in.dcs[0].nodes, in.dcs[1].nodes, 0) }
+func partitionWAN(in *incident) { in.partitionRandomly(in.dcs[0].nodes, in.dcs[1].nodes, 0) }
 
 // crash ends an agent in one of the two ways that give it no time to prepare.
 func (in *incident) crash(n *node) {
@@ -195,23 +195,23 @@ func (in *incident) powerOff(nodes ...*node) {
 }
 
 func crashNode(in *incident) {
-	n := in.victim(in.dc.nodes)
+	n := in.pickVictim(in.dc.nodes)
 	in.crash(n)
-	in.expectService(n)
+	in.expectAvailable(n)
 }
 
 func restartNode(in *incident) {
-	n := in.victim(in.dc.nodes)
+	n := in.pickVictim(in.dc.nodes)
 	in.note("  stop %s", n)
 	n.stop()
-	in.expectService(n)
+	in.expectAvailable(n)
 	in.operator.restart(n)
 }
 
-func blackout(in *incident) { in.powerOff(pick(in.rng, in.dc.servers, in.dc.nodes)...) }
+func powerOffDatacenter(in *incident) { in.powerOff(pick(in.rng, in.dc.servers, in.dc.nodes)...) }
 
 func degradeDisk(in *incident) {
-	n := in.victim(in.dc.servers)
+	n := in.pickVictim(in.dc.servers)
 	delay, failing := pick(in.rng, 30*time.Millisecond, 2*time.Second), in.rng.IntN(3) == 0
 	in.note("  syncs on %s take %v; they fail: %t", n, delay, failing)
 	if failing {
@@ -219,7 +219,7 @@ func degradeDisk(in *incident) {
 	}
 	n.drive.degrade(delay, failing)
 	in.heals = append(in.heals, func() {
-		n.drive.degrade(normalSync, false)
+		n.drive.degrade(normalSyncDelay, false)
 		if failing {
 			n.powerOff(in.rng) // what the failed sync has lost is still in the page cache
 		}

@@ -6,7 +6,7 @@ import "time"
 // for the rest of its TTL, and no longer.
 func restartBeforeReport(in *incident) {
 	const ttl = 40 * time.Second
-	n, id := in.expendable(), "initial-"+in.random.UUID()
+	n, id := in.pickExpendable(), "initial-"+in.random.UUID()
 	u, path := in.at(n), "agent/checks?filter=CheckID==`"+id+"`"
 	u.put("agent/check/register", object{"Name": id, "TTL": ttl.String(), "Status": "passing"})
 	expires := time.Now().Add(ttl)
@@ -19,14 +19,14 @@ func restartBeforeReport(in *incident) {
 	}
 	in.sleep(pick(in.rng, time.Second, 10*time.Second, ttl+10*time.Second))
 	in.operator.restart(n)
-	in.insist(func() {
-		if r := u.get(path).ok(); r.back.Before(expires.Add(-5 * time.Second)) {
+	in.retry(func() {
+		if r := u.get(path).ok(); r.received.Before(expires.Add(-5 * time.Second)) {
 			r.has("*.Status", "passing")
 		}
 	})
 	in.sleep(max(time.Until(expires), 0) + time.Second)
 	var r *response
-	in.insist(func() { r = u.get(path).ok() })
+	in.retry(func() { r = u.get(path).ok() })
 	r.has("*.Status", "critical")
 	u.put("agent/check/deregister/"+id, nil)
 }

@@ -19,8 +19,8 @@ type knownFailure struct {
 
 var knownFailures = []knownFailure{}
 
-// known returns the known failure that explains a violation, or nil. The caller holds r.mu.
-func (r *run) known(v violation) *knownFailure {
+// matchKnownFailure returns the known failure that explains a violation, or nil. The caller holds r.mu.
+func (r *run) matchKnownFailure(v violation) *knownFailure {
 	for i, k := range knownFailures {
 		injected := slices.ContainsFunc(r.injected, func(name string) bool { return strings.Contains(name, k.after) })
 		if injected && regexp.MustCompile(k.detail).MatchString(v.detail) && (k.affects == nil || k.affects(r.layout)) && (k.invariants == nil || slices.Contains(k.invariants, v.invariant)) {

@@ -10,34 +10,34 @@ import (
 )
 
 func singleKey(u *user) {
-	key := "kv/" + u.name("key") + pick(u.rng, "", "/a%20b", "/%C3%A4%3F", "/d/")
-	u.get(key).code(404)
+	key := "kv/" + u.uniqueName("key") + pick(u.rng, "", "/a%20b", "/%C3%A4%3F", "/d/")
+	u.get(key).wantStatus(404)
 	flags := pick[uint64](u.rng, 7, math.MaxUint64)
-	r := u.watch(key, func() { u.put(fmt.Sprint(key, "?cas=0&flags=", flags), "one").is("true") })
+	r := u.watch(key, func() { u.put(fmt.Sprint(key, "?cas=0&flags=", flags), "one").wantBody("true") })
 	index := r.has("0.Value", encode("one")).has("0.Flags", flags).number("0.ModifyIndex")
-	u.put(key+"?cas=0", "two").is("false")
-	u.put(fmt.Sprint(key, "?cas=", index+1), "two").is("false")
-	u.put(fmt.Sprint(key, "?cas=", index), "two").is("true")
-	u.delete(fmt.Sprint(key, "?cas=", index)).is("false")
-	u.delete(key + "?cas=0").is("false")
+	u.put(key+"?cas=0", "two").wantBody("false")
+	u.put(fmt.Sprint(key, "?cas=", index+1), "two").wantBody("false")
+	u.put(fmt.Sprint(key, "?cas=", index), "two").wantBody("true")
+	u.delete(fmt.Sprint(key, "?cas=", index)).wantBody("false")
+	u.delete(key + "?cas=0").wantBody("false")
 	r = u.get(key+"?consistent").has("0.CreateIndex", index).has("0.Flags", 0).hasHeader("X-Consul-Effective-Consistency", "consistent")
 	u.put(key+"-sibling", "kept")
-	u.watch(key, func() { u.delete(fmt.Sprint(key, "?cas=", r.number("0.ModifyIndex"))).is("true") }).code(404)
-	u.delete(key).is("true")
-	u.checks(durable).remember(nil, func(u *user) {
-		u.get(key).code(404)
-		u.get(key + "-sibling?raw").is("kept")
+	u.watch(key, func() { u.delete(fmt.Sprint(key, "?cas=", r.number("0.ModifyIndex"))).wantBody("true") }).wantStatus(404)
+	u.delete(key).wantBody("true")
+	u.asserting(durable).addPostcondition(nil, func(u *user) {
+		u.get(key).wantStatus(404)
+		u.get(key + "-sibling?raw").wantBody("kept")
 	})
 }
 
 func keyTree(u *user) {
-	p := u.name("tree") + "/"
+	p := u.uniqueName("tree") + "/"
 	for _, key := range []string{"a", "b/1", "b/2", "bb"} {
 		u.put("kv/"+p+key, key)
 	}
 	u.get("kv/"+p+"?keys&separator=/").has("*", p+"a", p+"b/", p+"bb")
 	since := u.get("kv/"+p+"b?recurse").has("*.Value", encode("b/1"), encode("b/2"), encode("bb")).index()
-	u.do("DELETE", "kv/"+p+"?recurse&cas=1", nil).code(400)
+	u.do("DELETE", "kv/"+p+"?recurse&cas=1", nil).wantStatus(400)
 	u.watch("kv/"+p+"?recurse", func() { u.delete("kv/" + p + "b/?recurse") }).has("*.Key", p+"a", p+"bb")
 	u.watch("kv/"+p+"?keys", func() { u.put("kv/"+p+"c", "") }).has("*", p+"a", p+"bb", p+"c")
 	u.put("kv/"+p+"a", "changed")
@@ -47,21 +47,21 @@ func keyTree(u *user) {
 	}
 	index := u.get("kv/" + p + "?keys").index()
 	r = u.get(fmt.Sprint("kv/", p, "?keys&wait=2s&index=", index)).ok()
-	if took := r.back.Sub(r.call); u.calmFrom(r.call) && (took < 2*time.Second || took > 3*time.Second || r.index() != index) {
+	if elapsed := r.received.Sub(r.sent); u.stableFrom(r.sent) && (elapsed < 2*time.Second || elapsed > 3*time.Second || r.index() != index) {
 		u.failf("%v; want the same index after 2 s", r)
 	}
-	u.checks(durable).remember(nil, func(u *user) { u.get("kv/"+p+"?keys").has("*", p+"a", p+"bb", p+"c") })
+	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+p+"?keys").has("*", p+"a", p+"bb", p+"c") })
 }
 
 // longWait blocks for longer than any timeout between agents, at several agents.
 func longWait(u *user) {
 	const wait = 35 * time.Second
-	key := "kv/" + u.name("idle")
+	key := "kv/" + u.uniqueName("idle")
 	u.put(key, "")
 	index := u.get(key).index()
-	u.hurried().concurrently(4, func(u *user, _ int) {
+	u.withoutDelay().concurrently(4, func(u *user, _ int) {
 		r := u.send("GET", fmt.Sprint(key, "?index=", index, "&wait=", wait), nil)
-		if r.status == 200 && r.back.Sub(r.call) < wait && r.index() == index {
+		if r.status == 200 && r.received.Sub(r.sent) < wait && r.index() == index {
 			u.failf("%v; want it to wait for %v", r, wait)
 		}
 		r.definite().ok()
@@ -70,13 +70,13 @@ func longWait(u *user) {
 
 // largeValues needs both protocols between agents: short frames and HTTP/2.
 func largeValues(u *user) {
-	key := "kv/" + u.name("large")
+	key := "kv/" + u.uniqueName("large")
 	value := strings.Repeat("0123456789abcdef", pick(u.rng, 100, 4200, 4200, 30_000))
-	u.put(key, value).is("true")
+	u.put(key, value).wantBody("true")
 	if u.rng.IntN(4) == 0 {
-		u.do("PUT", key, strings.Repeat("x", 512<<10+1)).code(413)
+		u.do("PUT", key, strings.Repeat("x", 512<<10+1)).wantStatus(413)
 	}
-	u.get(key + "?raw").is(value)
+	u.get(key + "?raw").wantBody(value)
 	u.get(key+"?recurse").has("0.Value", encode(value))
 	if len(value) > 400_000 { // together more than one frame
 		u.put(key+"2", value)
@@ -86,22 +86,22 @@ func largeValues(u *user) {
 }
 
 func transaction(u *user) {
-	a, b, c := u.name("txn")+"/a", u.name("txn")+"/b", u.name("txn")+"/c/1"
+	a, b, c := u.uniqueName("txn")+"/a", u.uniqueName("txn")+"/b", u.uniqueName("txn")+"/c/1"
 	txn := func(ops ...object) *response { return u.do("PUT", "txn", ops) }
 	r := txn(kvOp("set", a, "1", "Flags", 5), kvOp("cas", b, "2", "Index", 0), kvOp("set", c, ""), kvOp("get", a, ""))
 	index := r.ok().has("Results.3.KV.Value", encode("1")).has("Results.3.KV.Flags", 5).number("Results.0.KV.ModifyIndex")
 	failing := pick(u.rng,
 		kvOp("check-index", b, "", "Index", index+1), kvOp("check-not-exists", b, ""), kvOp("cas", b, "", "Index", index-1),
 		kvOp("delete-cas", b, "", "Index", index-1), kvOp("get", a+"-missing", ""), kvOp("check-session", b, "", "Session", "nobody"))
-	txn(kvOp("delete", a, ""), failing).code(409).has("Errors.*.OpIndex", 1)
-	txn(kvOp("get-tree", u.name("txn"), "")).ok().has("Results.*.KV.ModifyIndex", index, index, index)
-	txn(kvOp("check-index", a, "", "Index", index), kvOp("delete-cas", b, "", "Index", index), kvOp("delete-tree", u.name("txn")+"/c", "")).ok()
+	txn(kvOp("delete", a, ""), failing).wantStatus(409).has("Errors.*.OpIndex", 1)
+	txn(kvOp("get-tree", u.uniqueName("txn"), "")).ok().has("Results.*.KV.ModifyIndex", index, index, index)
+	txn(kvOp("check-index", a, "", "Index", index), kvOp("delete-cas", b, "", "Index", index), kvOp("delete-tree", u.uniqueName("txn")+"/c", "")).ok()
 	txn(kvOp("get-or-empty", b, ""), kvOp("check-not-exists", c, "")).ok()
-	u.checks(durable).remember(nil, func(u *user) { u.get("kv/"+u.name("txn")+"?recurse").has("*.Key", a) })
+	u.asserting(durable).addPostcondition(nil, func(u *user) { u.get("kv/"+u.uniqueName("txn")+"?recurse").has("*.Key", a) })
 }
 
 func catalogTransaction(u *user) {
-	node, service := u.name("txnode"), u.name("txservice")
+	node, service := u.uniqueName("txnode"), u.uniqueName("txservice")
 	serviceOp := func(verb string, port int, index uint64) object {
 		return object{"Service": object{"Verb": verb, "Node": node, "Service": object{"ID": service, "Service": service, "Port": port, "ModifyIndex": index}}}
 	}
@@ -115,27 +115,27 @@ func catalogTransaction(u *user) {
 	index := r.number("Results.1.Service.ModifyIndex")
 	stale := pick(u.rng, serviceOp("cas", 9, index-1), serviceOp("delete-cas", 0, index-1), checkOp("cas", "critical", index-1),
 		checkOp("delete-cas", "critical", index-1), nodeOp("cas", "192.0.2.9", index-1), nodeOp("delete-cas", "", index-1))
-	u.do("PUT", "txn", []object{kvOp("set", node, ""), stale}).code(409)
-	u.get("kv/" + node).code(404)
+	u.do("PUT", "txn", []object{kvOp("set", node, ""), stale}).wantStatus(409)
+	u.get("kv/" + node).wantStatus(404)
 	u.put("txn", []object{serviceOp("cas", 2, index), checkOp("cas", "warning", index), nodeOp("cas", "192.0.2.8", index)})
 	u.get("health/service/"+service).has("0.Service.Port", 2).has("0.Checks.*.Status", "warning").has("0.Node.Address", "192.0.2.8")
 	u.put("txn", []object{nodeOp("delete", "", 0)})
-	u.eventually(5*time.Second, func() { u.dig(service+".service", dns.TypeA).code(404) })
+	u.eventually(5*time.Second, func() { u.dig(service+".service", dns.TypeA).wantStatus(404) })
 }
 
 // externalSession registers a node without an agent, and creates a session on it.
 func (u *user) externalSession(settings object) string {
-	settings["Node"], settings["NodeChecks"] = u.name("holder"), []string{"up"}
-	u.put("catalog/register", object{"Node": u.name("holder"), "Address": "192.0.2.2", "Check": object{"CheckID": "up", "Status": "passing"}})
+	settings["Node"], settings["NodeChecks"] = u.uniqueName("holder"), []string{"up"}
+	u.put("catalog/register", object{"Node": u.uniqueName("holder"), "Address": "192.0.2.2", "Check": object{"CheckID": "up", "Status": "passing"}})
 	return u.put("session/create", settings).field("ID")
 }
 
 func sessionLocks(u *user) {
-	key := u.name("mutex")
+	key := u.uniqueName("mutex")
 	first := u.externalSession(object{"Name": "first", "LockDelay": "0s"})
 	second := u.externalSession(object{"Behavior": "delete", "LockDelay": "0s"})
 	u.get("session/info/"+first).has("*.Name", "first").has("*.Behavior", "release").has("*.LockDelay", 0)
-	u.get("session/node/"+u.name("holder")).has("#", 2)
+	u.get("session/node/"+u.uniqueName("holder")).has("#", 2)
 	u.put("catalog/register", object{"Node": key, "Address": "192.0.2.2", "Checks": []object{{"CheckID": "serfHealth", "Status": "passing"}, {"CheckID": "up", "Status": "passing"}}})
 	if r := u.send("PUT", "session/create", object{"Node": key, "Checks": []string{"up"}}); r.status == 200 {
 		if r = u.get("session/info/" + r.field("ID")); r.field("#") == "1" && !strings.Contains(r.field("0.NodeChecks.*"), "serfHealth") {
@@ -143,64 +143,64 @@ func sessionLocks(u *user) {
 		}
 	}
 	u.put("catalog/deregister", object{"Node": key})
-	u.put("kv/"+key+"?acquire="+first, "1").is("true")
-	u.checks(oneHolder).put("kv/"+key+"?acquire="+second, "2").is("false")
-	u.checks(oneHolder).put("kv/"+key+"?release="+second, "2").is("false")
-	u.checks(oneHolder).do("PUT", "txn", []object{kvOp(pick(u.rng, "lock", "unlock", "check-session"), key, "2", "Session", second)}).code(409)
+	u.put("kv/"+key+"?acquire="+first, "1").wantBody("true")
+	u.asserting(oneHolder).put("kv/"+key+"?acquire="+second, "2").wantBody("false")
+	u.asserting(oneHolder).put("kv/"+key+"?release="+second, "2").wantBody("false")
+	u.asserting(oneHolder).do("PUT", "txn", []object{kvOp(pick(u.rng, "lock", "unlock", "check-session"), key, "2", "Session", second)}).wantStatus(409)
 	u.get("kv/"+key).has("0.Session", first).has("0.Value", encode("1")).has("0.LockIndex", 1)
 	u.watch("kv/"+key, pick(u.rng,
-		func() { u.put("kv/"+key+"?release="+first, "1").is("true") },
+		func() { u.put("kv/"+key+"?release="+first, "1").wantBody("true") },
 		func() { u.put("txn", []object{kvOp("unlock", key, "1", "Session", first)}) },
 		func() { u.put("session/destroy/"+first, nil) },
 	)).has("0.Session")
 	u.put("txn", []object{kvOp("lock", key, "2", "Session", second)}).has("Results.0.KV.LockIndex", 2)
-	u.watch(pick(u.rng, "session/info/"+second, "session/node/"+u.name("holder")), func() { u.put("session/destroy/"+second, nil) })
-	u.get("session/info/" + second).is("[]")
-	u.get("kv/" + key).code(404)
-	u.do("PUT", "session/renew/"+second, nil).code(404)
+	u.watch(pick(u.rng, "session/info/"+second, "session/node/"+u.uniqueName("holder")), func() { u.put("session/destroy/"+second, nil) })
+	u.get("session/info/" + second).wantBody("[]")
+	u.get("kv/" + key).wantStatus(404)
+	u.do("PUT", "session/renew/"+second, nil).wantStatus(404)
 }
 
 // sessionChecks ends a session through a check, which starts the lock delay.
 func sessionChecks(u *user) {
-	key, node := "kv/"+u.name("delayed"), u.name("holder")
+	key, node := "kv/"+u.uniqueName("delayed"), u.uniqueName("holder")
 	delay := pick[any](u.rng, "15s", 15, 15e9, "")
 	holder := u.externalSession(object{"LockDelay": delay})
 	u.put("catalog/register", object{"Node": node, "SkipNodeUpdate": true, "Service": object{"Service": node},
 		"Check": object{"CheckID": "service", "ServiceID": node, "Status": "passing"}})
 	dependent := u.externalSession(object{"ServiceChecks": []object{{"ID": "service"}}})
 	u.put("catalog/deregister", object{"Node": node, "ServiceID": node})
-	u.get("session/info/" + dependent).is("[]")
-	u.put(key+"?acquire="+holder, "").is("true")
-	ended := time.Now()
+	u.get("session/info/" + dependent).wantBody("[]")
+	u.put(key+"?acquire="+holder, "").wantBody("true")
+	invalidated := time.Now()
 	u.put("catalog/register", object{"Node": node, "SkipNodeUpdate": true, "Check": object{"CheckID": "up", "Status": "critical"}})
-	u.get("session/info/" + holder).is("[]")
+	u.get("session/info/" + holder).wantBody("[]")
 	next := u.externalSession(object{})
 	u.sleep(between(u.rng, 0, 10*time.Second))
-	if r := u.checks(oneHolder).put(key+"?acquire="+next, ""); r.back.Before(ended.Add(15 * time.Second)) {
-		r.is("false")
+	if r := u.asserting(oneHolder).put(key+"?acquire="+next, ""); r.received.Before(invalidated.Add(15 * time.Second)) {
+		r.wantBody("false")
 	}
-	u.sleep(time.Until(ended.Add(15 * time.Second)))
-	u.eventually(20*time.Second, func() { u.put(key+"?acquire="+next, "").is("true") })
+	u.sleep(time.Until(invalidated.Add(15 * time.Second)))
+	u.eventually(20*time.Second, func() { u.put(key+"?acquire="+next, "").wantBody("true") })
 }
 
 // sessionExpiry keeps a session alive by renewing it, and then lets it expire.
 func sessionExpiry(u *user) {
-	n := u.anyOf(u.dc.nodes)
+	n := u.pickRunning(u.dc.nodes)
 	created := u.at(n).put("session/create", object{"TTL": sessionTTL.String(), "NodeChecks": []string{}})
-	session, renewed := created.field("ID"), created.call
+	session, renewed := created.field("ID"), created.sent
 	u.get("session/info/"+session).has("*.Node", n.name)
 	for range 6 {
 		u.sleep(sessionTTL / 2)
 		r := u.send("PUT", "session/renew/"+session, nil)
-		if r.unknown() {
+		if r.outcomeUnknown() {
 			continue
 		}
-		if r.back.Before(renewed.Add(sessionTTL)) {
+		if r.received.Before(renewed.Add(sessionTTL)) {
 			r.has("*.ID", session)
 		}
 		if r.status == 200 {
-			renewed = r.call
+			renewed = r.sent
 		}
 	}
-	u.eventually(2*sessionTTL+time.Second, func() { u.get("session/info/" + session).is("[]") })
+	u.eventually(2*sessionTTL+time.Second, func() { u.get("session/info/" + session).wantBody("[]") })
 }

@@ -13,11 +13,11 @@ func (in *incident) allowExits() {
 	}
 }
 
-// carryOn lets users work for a while before the operator notices the mistake.
-func (in *incident) carryOn() {
+// runWorkloads lets users work for a while before the operator notices the mistake.
+func (in *incident) runWorkloads() {
 	for range 3 {
-		for _, tell := range []func(*user){register, insertOnce, contend} {
-			in.operator.launch(func(u *user) { tell(u.in(in.dc)) })
+		for _, fn := range []func(*user){linearizableRegister, insertOnce, lockContention} {
+			in.operator.launch(func(u *user) { fn(u.in(in.dc)) })
 		}
 		in.sleep(between(in.rng, time.Second, 6*time.Second))
 	}
@@ -30,7 +30,7 @@ func copyDatacenter(in *incident) {
 	in.user = in.in(in.dcs[1])
 	var copies []*node
 	for range in.dc.servers {
-		copies = append(copies, in.guest(in.dc, true, func(n *node) {
+		copies = append(copies, in.startGuest(in.dc, true, func(n *node) {
 			n.config["retry_join"] = []any{append(copies, n)[0].addr}
 		}))
 	}
@@ -41,10 +41,10 @@ func copyDatacenter(in *incident) {
 		in.replace(caller)
 	}
 	in.operator.restart(caller)
-	in.carryOn()
+	in.runWorkloads()
 	in.expectNoWrites(in.dc)
 	in.operator.restartAll()
-	in.carryOn()
+	in.runWorkloads()
 	for _, n := range copies {
 		n.kill()
 	}

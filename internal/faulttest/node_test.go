@@ -30,11 +30,11 @@ type node struct {
 	config object // the contents of its configuration file
 	drive  *drive // holds the Raft log; all other files are real
 
-	process atomic.Pointer[process] // nil while the agent is down
-	starts  atomic.Int64
-	wipes   atomic.Int64
-	mayExit atomic.Bool  // a fault entitles the agent to stop by itself
-	exit    atomic.Value // the error text with which it last did so
+	process   atomic.Pointer[process] // nil while the agent is down
+	starts    atomic.Int64
+	wipes     atomic.Int64
+	mayExit   atomic.Bool  // a fault entitles the agent to stop by itself
+	exitError atomic.Value // the error text with which it last did so
 }
 
 // A process is one run of an agent.
@@ -43,10 +43,10 @@ type process struct {
 	host  *memnet.Host
 	http  *http.Transport // the users' connections to it
 
-	ending atomic.Bool
-	ctx    context.Context // ends with the process
-	cancel context.CancelFunc
-	gone   chan struct{} // closed when the agent has released its data directory
+	stopping atomic.Bool
+	ctx      context.Context // ends with the process
+	cancel   context.CancelFunc
+	done     chan struct{} // closed when the agent has released its data directory
 }
 
 // object is a JSON object.
@@ -54,7 +54,7 @@ type object = map[string]any
 
 func (n *node) String() string { return n.name }
 
-func (n *node) up() bool { return n.process.Load() != nil }
+func (n *node) isRunning() bool { return n.process.Load() != nil }
 
 // path returns the path of one of the machine's files.
 func (n *node) path(elem ...string) string {
@@ -83,20 +83,20 @@ func (n *node) logDisk() agent.LogDisk {
 
 // start starts the agent unless it is running.
 func (n *node) start() {
-	if n.up() {
+	if n.isRunning() {
 		return
 	}
 	n.saveConfig()
 	cfg, _, err := n.loadConfig()
 	check(err)
-	p := &process{host: n.net.Boot(n.addr), http: n.userTransport(), gone: make(chan struct{})}
+	p := &process{host: n.net.Boot(n.addr), http: n.userTransport(), done: make(chan struct{})}
 	p.agent, err = agent.Start(agent.Options{
 		Config: cfg, Version: "test", Log: n.logger(n.name), Reload: n.loadConfig,
 		Network: p.host, LogDisk: n.logDisk(), Rand: entropy.Seeded(fmt.Sprint(n.seed, n.addr, n.starts.Add(1))),
 	})
 	if err != nil {
 		p.host.Kill()
-		n.exited(err)
+		n.recordExit(err)
 		return
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
@@ -108,52 +108,52 @@ func (n *node) start() {
 func (n *node) supervise(p *process) {
 	select {
 	case err := <-p.agent.Failed():
-		if !p.ending.Load() { // a crash makes the disk fail, too
-			n.exited(err)
-			n.end(p, p.agent.Stop)
+		if !p.stopping.Load() { // a crash makes the disk fail, too
+			n.recordExit(err)
+			n.terminate(p, p.agent.Stop)
 		}
 	case <-p.agent.Leaving():
-		n.end(p, p.agent.Stop)
+		n.terminate(p, p.agent.Stop)
 	case <-p.ctx.Done():
 	}
 }
 
-func (n *node) exited(err error) {
+func (n *node) recordExit(err error) {
 	n.note("%s exits: %v", n, err)
-	n.exit.Store(err.Error())
+	n.exitError.Store(err.Error())
 	if !n.mayExit.Load() {
 		n.report(violation{staysUp, fmt.Sprintf("%s exits: %v", n, err)}, nil)
 	}
 }
 
-// end ends a process by calling how, and returns when it is gone.
-func (n *node) end(p *process, how func()) {
+// terminate ends a process by calling how, and returns when it is gone.
+func (n *node) terminate(p *process, stop func()) {
 	if p == nil {
 		return
 	}
-	if p.ending.CompareAndSwap(false, true) {
-		how()
+	if p.stopping.CompareAndSwap(false, true) {
+		stop()
 		p.host.Kill()
 		time.AfterFunc(time.Millisecond, func() { // once its last responses have arrived
 			p.cancel()
 			p.http.CloseIdleConnections()
 		})
 		n.process.Store(nil)
-		close(p.gone)
+		close(p.done)
 	}
-	<-p.gone
+	<-p.done
 }
 
 // stop shuts the agent down gracefully, like SIGTERM.
 func (n *node) stop() {
 	p := n.process.Load()
-	n.end(p, func() { p.agent.Stop() })
+	n.terminate(p, func() { p.agent.Stop() })
 }
 
 // kill ends the agent like SIGKILL: peers notice, and the page cache survives.
 func (n *node) kill() {
 	p := n.process.Load()
-	n.end(p, func() {
+	n.terminate(p, func() {
 		p.host.Kill()
 		n.drive.unmount(nil)
 		p.agent.Abort()
@@ -163,7 +163,7 @@ func (n *node) kill() {
 // powerOff ends the agent silently. rng decides which unsynced writes are lost.
 func (n *node) powerOff(rng *rand.Rand) {
 	p := n.process.Load()
-	n.end(p, func() {
+	n.terminate(p, func() {
 		p.host.PowerOff()
 		n.drive.unmount(rng)
 		p.agent.Abort()

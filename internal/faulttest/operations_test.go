@@ -12,19 +12,19 @@ import (
 	"github.com/miekg/dns"
 )
 
-func names(nodes []*node) (all []any) {
+func sortedNames(nodes []*node) (result []any) {
 	for _, n := range nodes {
-		all = append(all, n.name)
+		result = append(result, n.name)
 	}
-	slices.SortFunc(all, func(a, b any) int { return strings.Compare(a.(string), b.(string)) })
-	return all
+	slices.SortFunc(result, func(a, b any) int { return strings.Compare(a.(string), b.(string)) })
+	return result
 }
 
 // inspectCluster reads what operators and dashboards read. It holds only in a calm cluster.
 func inspectCluster(u *user) {
-	u = u.hurried()
-	began, n := time.Now(), u.anyOf(u.dc.nodes)
-	u.valid = append(u.valid, func() bool { return u.calmFrom(began) })
+	u = u.withoutDelay()
+	start, n := time.Now(), u.pickRunning(u.dc.nodes)
+	u.preconditions = append(u.preconditions, func() bool { return u.stableFrom(start) })
 	servers := len(u.dc.servers)
 	leader := strings.Trim(u.get("status/leader").ok().body, "\"\n")
 	u.get("status/peers").has("#", servers)
@@ -34,32 +34,32 @@ func inspectCluster(u *user) {
 	}
 	u.get("operator/autopilot/state").has("Voters.#", servers).has("FailureTolerance", (servers-1)/2).has("Healthy", true)
 	u.get("operator/autopilot/configuration").has("ServerStabilizationTime", "2s")
-	u.put("operator/autopilot/configuration?cas=1", object{}).is("false")
+	u.put("operator/autopilot/configuration?cas=1", object{}).wantBody("false")
 	u.get("operator/usage").has("Usage.@", u.dc.name)
-	u.get("catalog/service/consul").has("*.Node", names(u.dc.servers)...)
+	u.get("catalog/service/consul").has("*.Node", sortedNames(u.dc.servers)...)
 	u.locally().get("catalog/datacenters").has("0", u.dc.name).has("#", len(u.dcs))
 	u.at(n).get("agent/self").has("Config.NodeName", n.name).has("Config.Datacenter", n.dc.name).has("Config.Server", n.server)
-	u.at(n).get("agent/members").has("*.Name", names(u.dc.nodes)...)
+	u.at(n).get("agent/members").has("*.Name", sortedNames(u.dc.nodes)...)
 	if r := u.at(n).send("PUT", fmt.Sprint("agent/join/", u.app.addr), nil); r.status == 200 {
 		u.failf("%v; there is no agent at that address", r)
 	}
 	u.get("catalog/node/"+n.name).has("Node.Address", n.addr).has("Node.Datacenter", n.dc.name)
-	u.locally().dig(must(dns.ReverseAddr(n.addr.String())), dns.TypePTR).is(fmt.Sprintf("%s.node.%s.consul.", n.name, n.dc.name))
-	if r := u.at(u.anyOf(u.dc.servers)).get("agent/members?wan"); !strings.Contains(r.ok().body, u.otherDC().servers[0].name+"."+u.otherDC().name) {
+	u.locally().dig(must(dns.ReverseAddr(n.addr.String())), dns.TypePTR).wantBody(fmt.Sprintf("%s.node.%s.consul.", n.name, n.dc.name))
+	if r := u.at(u.pickRunning(u.dc.servers)).get("agent/members?wan"); !strings.Contains(r.ok().body, u.otherDC().servers[0].name+"."+u.otherDC().name) {
 		u.failf("%v; want the servers of all datacenters", r)
 	}
 }
 
 // coordinates sorts instances by their distance from a node.
 func coordinates(u *user) {
-	s := u.name("near")
+	s := u.uniqueName("near")
 	u.registerInstances(s)
 	for i, x := range []float64{0.001, 0.05, 0.01} {
 		u.put("coordinate/update", object{"Node": fmt.Sprint(s, i+1), "Coord": object{"Vec": []float64{x, 0, 0, 0, 0, 0, 0, 0}, "Error": 1, "Height": 0.0001}})
 	}
-	began := time.Now()
-	u.valid = append(u.valid, func() bool { return u.calmFrom(began.Add(-time.Second)) }) // a new leader drops pending updates
-	u.eventually(syncTime, func() {
+	start := time.Now()
+	u.preconditions = append(u.preconditions, func() bool { return u.stableFrom(start.Add(-time.Second)) }) // a new leader drops pending updates
+	u.eventually(syncTimeout, func() {
 		u.get("coordinate/node/"+s+"2").has("*.Coord.Vec.0", 0.05)
 		u.get("catalog/service/"+s+"?near="+s+"2").has("*.ServicePort", 2, 3, 1)
 		u.get("health/service/"+s+"?near="+s+"1").has("*.Service.Port", 1, 3, 2)
@@ -70,8 +70,8 @@ func coordinates(u *user) {
 
 // httpDetails checks filters, encodings and the agent's HTTP restrictions.
 func httpDetails(u *user) {
-	u = u.hurried()
-	s := u.name("http")
+	u = u.withoutDelay()
+	s := u.uniqueName("http")
 	u.registerInstances(s)
 	for filter, ports := range map[string][]any{
 		"Service.Port==1+or+Service.Port==3": {1, 3}, "x+in+Service.Tags+and+not+Service.Meta.n==1": {2},
@@ -82,28 +82,28 @@ func httpDetails(u *user) {
 	}
 	u.get("health/service/"+s).has("*.Service.Weights.Passing", 5, 5, 5).has("*.Node.Meta.rack", "a", "a", "b").has("2.Checks.0.ServiceTags.*", "y")
 	u.get("internal/ui/services?filter=Service.Service==`"+s+"`").has("*.Name", s)
-	u.get("kv/" + s + "?stale&consistent").code(400)
-	u.do("PUT", "catalog/deregister", object{"Node": s + "1", "ServiceName": s}).code(400)
-	u.do("PUT", "kv/"+s+"?cas=x", "").code(400)
-	u.do("PUT", "session/create", object{"Node": s + "1", "NodeChecks": []string{}, "TTL": "1s"}).code(400)
-	u.locally().do("PUT", "kv/blocked/"+s, "").code(403)
+	u.get("kv/" + s + "?stale&consistent").wantStatus(400)
+	u.do("PUT", "catalog/deregister", object{"Node": s + "1", "ServiceName": s}).wantStatus(400)
+	u.do("PUT", "kv/"+s+"?cas=x", "").wantStatus(400)
+	u.do("PUT", "session/create", object{"Node": s + "1", "NodeChecks": []string{}, "TTL": "1s"}).wantStatus(400)
+	u.locally().do("PUT", "kv/blocked/"+s, "").wantStatus(403)
 
 	value := strings.Repeat(s, 400)
 	u.put("kv/"+s, value)
-	r := u.with("Accept-Encoding", "gzip").get("kv/" + s + "?raw").ok()
+	r := u.withHeader("Accept-Encoding", "gzip").get("kv/" + s + "?raw").ok()
 	if z, err := gzip.NewReader(strings.NewReader(r.body)); err == nil && r.header.Get("Content-Encoding") == "gzip" {
 		b, _ := io.ReadAll(z)
 		r.body = string(b)
 	}
-	r.is(value)
-	if n := u.anyOf(u.nodes); certified(u.layout) && u.tryHTTPS(n, &tls.Config{InsecureSkipVerify: true}) == nil {
-		u.checks(authorized).failf("%s serves a user without a certificate", n)
+	r.wantBody(value)
+	if n := u.pickRunning(u.nodes); usesTLS(u.layout) && u.tryHTTPS(n, &tls.Config{InsecureSkipVerify: true}) == nil {
+		u.asserting(authorized).failf("%s serves a user without a certificate", n)
 	}
 }
 
 // watchMetadata waits for changes that are not in the rows that the query returns.
 func watchMetadata(u *user) {
-	s := u.name("meta")
+	s := u.uniqueName("meta")
 	u.registerInstances(s)
 	path := pick(u.rng, "health/checks/"+s, "health/service/"+s, "catalog/service/"+s)
 	u.watch(path+"?node-meta=rack:a", func() {
@@ -113,11 +113,11 @@ func watchMetadata(u *user) {
 
 // watchEvents waits for a second event. With ACLs, the watcher may lose its token first.
 func watchEvents(u *user) {
-	u = u.hurried().at(u.anyOf(u.dc.nodes))
-	u.unlessRestarted(u.via)
-	name, watcher, revoke := u.name("release"), u, u.acl() && u.rng.IntN(2) == 0
+	u = u.withoutDelay().at(u.pickRunning(u.dc.nodes))
+	u.abandonOnRestart(u.via)
+	name, watcher, revoke := u.uniqueName("release"), u, u.acl() && u.rng.IntN(2) == 0
 	if revoke {
-		watcher = u.as(u.grant(rule("event:" + name + ":read")))
+		watcher = u.as(u.createToken(rule("event:" + name + ":read")))
 	}
 	u.put("event/fire/"+name, "first")
 	first := u.get("event/list?name="+name).has("#", 1)
@@ -133,11 +133,11 @@ func watchEvents(u *user) {
 			return
 		}
 		r := v.as(watcher.secret).send("GET", fmt.Sprint("event/list?name=", name, "&wait=20s&index=", first.index()), nil)
-		switch sees := strings.Contains(r.body, encode("second")); {
-		case !u.calmFrom(first.call):
-		case revoke && sees && u.DownPolicy != "async-cache":
-			v.checks(revoked).failf("%v; the token was deleted before that event", r)
-		case !revoke && (!sees || r.back.Sub(r.call) > 5*time.Second):
+		switch sawEvent := strings.Contains(r.body, encode("second")); {
+		case !u.stableFrom(first.sent):
+		case revoke && sawEvent && u.DownPolicy != "async-cache":
+			v.asserting(revoked).failf("%v; the token was deleted before that event", r)
+		case !revoke && (!sawEvent || r.received.Sub(r.sent) > 5*time.Second):
 			v.failf("%v; want the second event promptly", r)
 		}
 	})
@@ -145,9 +145,9 @@ func watchEvents(u *user) {
 
 // aclObjects reads back roles, templates and links.
 func aclObjects(u *user) {
-	u = u.in(u.dcs[0]).locally().hurried().checks(authorized)
-	name := u.name("objects")
-	policy := u.policy(name, rule("key:"+name+":read"))
+	u = u.in(u.dcs[0]).locally().withoutDelay().asserting(authorized)
+	name := u.uniqueName("objects")
+	policy := u.createPolicy(name, rule("key:"+name+":read"))
 	role := u.put("acl/role", object{"Name": name, "Policies": policy, "NodeIdentities": []object{{"NodeName": name, "Datacenter": "dc1"}}}).field("ID")
 	token := u.put("acl/token", object{"Roles": []object{{"Name": name}},
 		"TemplatedPolicies": []object{{"TemplateName": "builtin/service", "TemplateVariables": object{"Name": name}}}})
@@ -156,10 +156,10 @@ func aclObjects(u *user) {
 	u.get("acl/role/name/"+name).has("NodeIdentities.*.NodeName", name)
 	u.get("acl/tokens?role="+role).has("*.AccessorID", accessor)
 	u.get("acl/token/"+accessor+"?expanded").has("ExpandedRoles.*.Name", name)
-	ask := func(resource, access string) object {
+	authzRequest := func(resource, access string) object {
 		return object{"Resource": resource, "Segment": name, "Access": access}
 	}
-	u.as(secret).do("POST", "internal/acl/authorize", []object{ask("key", "read"), ask("key", "write"), ask("node", "write"), ask("service", "write")}).
+	u.as(secret).do("POST", "internal/acl/authorize", []object{authzRequest("key", "read"), authzRequest("key", "write"), authzRequest("node", "write"), authzRequest("service", "write")}).
 		has("*.Allow", true, false, true, true)
 	u.as(secret).get("acl/explain?resource=key&access=write&name="+name).has("Allow", false)
 	for _, r := range []*response{
@@ -167,7 +167,7 @@ func aclObjects(u *user) {
 		u.send("PUT", "acl/token", object{"SecretID": secret}), u.send("PUT", "acl/policy", object{"Name": name}),
 		u.send("PUT", "acl/token", object{"Policies": []object{{"Name": name + "-absent"}}}),
 	} {
-		if r.status == 200 || r.status == 0 && u.calmFrom(r.call) {
+		if r.status == 200 || r.status == 0 && u.stableFrom(r.sent) {
 			u.failf("%v; want a rejection", r)
 		}
 	}
@@ -180,15 +180,15 @@ func aclObjects(u *user) {
 	u.as(secret).get(fmt.Sprint("kv/", name, "?recurse&changes&wait=1s&index=", index)).has("Added.*.Key", name+"/key")
 }
 
-// newTokenElsewhere uses and deletes a token in the secondary before it can have been copied.
-func newTokenElsewhere(u *user) {
-	primary, secondary := u.in(u.dcs[0]).locally().hurried(), u.in(u.dcs[1]).locally().hurried().checks(authorized)
+// unreplicatedToken uses and deletes a token in the secondary before it can have been copied.
+func unreplicatedToken(u *user) {
+	primary, secondary := u.in(u.dcs[0]).locally().withoutDelay(), u.in(u.dcs[1]).locally().withoutDelay().asserting(authorized)
 	for range 2 {
 		token := primary.put("acl/token", object{"Policies": []object{{"Name": "global-management"}}})
 		secondary.as(token.field("SecretID")).get("kv/" + baselineKey).ok()
-		if r := secondary.do("DELETE", "acl/token/"+token.field("AccessorID"), nil); u.calmFrom(token.call) || r.status == 200 {
+		if r := secondary.do("DELETE", "acl/token/"+token.field("AccessorID"), nil); u.stableFrom(token.sent) || r.status == 200 {
 			r.ok()
-			primary.checks(revoked).as(token.field("SecretID")).get("kv/" + baselineKey).code(403)
+			primary.asserting(revoked).as(token.field("SecretID")).get("kv/" + baselineKey).wantStatus(403)
 		}
 	}
 }

@@ -14,51 +14,51 @@ import (
 // other users.
 type operator struct {
 	*user
-	playing sync.WaitGroup // the other users
-	lastID  int
-	guests  []*node // agents that are not part of the cluster
+	activeUsers sync.WaitGroup // the other users
+	lastID      int
+	guests      []*node // agents that are not part of the cluster
 }
 
 // episodes is how many random episodes a run has, apart from one procedure.
 const episodes = 3
 
-// conduct plays a whole run.
-func (o *operator) conduct(plan []episode) {
+// runPlan plays a whole run.
+func (o *operator) runPlan(plan []episode) {
 	o.setUp()
 	done := make(chan struct{})
-	arrivals := o.fork()
-	o.playing.Go(func() { arrivals.play(func(u *user) { o.admitUsers(u, done) }) })
+	launcher := o.fork()
+	o.activeUsers.Go(func() { launcher.runWorkload(func(u *user) { o.launchWorkloads(u, done) }) })
 	for _, e := range plan {
 		o.sleep(between(o.rng, 3*time.Second, 6*time.Second))
-		o.endure(e)
+		o.runEpisode(e)
 	}
 	o.sleep(5 * time.Second)
 	close(done)
-	o.playing.Wait()
-	o.note("all stories have ended; verify the %d facts that they left", len(o.facts))
-	for _, f := range o.facts {
+	o.activeUsers.Wait()
+	o.note("all stories have ended; verify the %d facts that they left", len(o.postconditions))
+	for _, f := range o.postconditions {
 		o.audit(f)
 	}
 }
 
 // launch starts a user who plays a story.
-func (o *operator) launch(tell func(*user)) {
+func (o *operator) launch(fn func(*user)) {
 	var id int
 	o.locked(func() { o.lastID++; id = o.lastID })
 	u := o.newUser(id)
-	u.unlessRewound()
-	o.playing.Go(func() { u.play(tell) })
+	u.abandonOnRollback()
+	o.activeUsers.Go(func() { u.runWorkload(fn) })
 }
 
-// admitUsers launches stories in random order until done is closed. Slow stories start
+// launchWorkloads launches stories in random order until done is closed. Slow stories start
 // only at the beginning, so that they do not prolong the run.
-func (o *operator) admitUsers(u *user, done chan struct{}) {
+func (o *operator) launchWorkloads(u *user, done chan struct{}) {
 	for round := 0; ; round++ {
-		for _, s := range shuffled(u.rng, stories) {
-			if s.needs != nil && !s.needs(o.layout) || s.slow && (round > 0 || u.rng.IntN(2) == 0) {
+		for _, s := range shuffled(u.rng, workloads) {
+			if s.requires != nil && !s.requires(o.layout) || s.slow && (round > 0 || u.rng.IntN(2) == 0) {
 				continue
 			}
-			o.launch(s.tell)
+			o.launch(s.fn)
 			select {
 			case <-done:
 				return
@@ -76,7 +76,7 @@ func (o *operator) setUp() {
 		o.sleep(between(o.rng, time.Millisecond, 200*time.Millisecond))
 	}
 	for _, n := range o.dcs[0].nodes {
-		u := o.at(n).checks(recovers)
+		u := o.at(n).asserting(recovers)
 		u.within(30*time.Second, func() { u.put("kv/ready", "") })
 	}
 	if o.acl() {
@@ -90,7 +90,7 @@ func (o *operator) setUp() {
 		}
 	}
 	for _, dc := range o.dcs {
-		u := o.in(dc).checks(recovers)
+		u := o.in(dc).asserting(recovers)
 		u.within(30*time.Second, func() { u.put("operator/autopilot/configuration", object{"ServerStabilizationTime": "2s"}) })
 	}
 	o.awaitHealth()
@@ -98,7 +98,7 @@ func (o *operator) setUp() {
 		writeBaseline(o.in(dc))
 	}
 	o.sleep(time.Second)
-	o.declareCalm()
+	o.markStable()
 }
 
 // The rules of the agents' tokens for DNS, and for requests without a token.
@@ -116,15 +116,15 @@ func (o *operator) createAgentToken(purpose, secret string) {
 	case i >= 0:
 		token["NodeIdentities"] = []object{{"NodeName": purpose, "Datacenter": o.nodes[i].dc.name}}
 	case purpose == "dns":
-		token["Policies"] = u.policy(secret, dnsRules)
+		token["Policies"] = u.createPolicy(secret, dnsRules)
 	case purpose == "default" && o.seed%2 == 0:
-		token["Policies"] = u.policy(secret, defaultRules+dnsRules)
+		token["Policies"] = u.createPolicy(secret, defaultRules+dnsRules)
 	case purpose == "default":
-		token["Policies"] = u.policy(secret, defaultRules)
+		token["Policies"] = u.createPolicy(secret, defaultRules)
 	case purpose == "files":
-		token["Policies"] = u.policy(secret, `service_prefix "file-" { policy = "write" }`)
+		token["Policies"] = u.createPolicy(secret, `service_prefix "file-" { policy = "write" }`)
 	default:
-		token["Policies"] = u.policy(secret, `acl = "write"`)
+		token["Policies"] = u.createPolicy(secret, `acl = "write"`)
 	}
 	u.put("acl/token", token)
 }
@@ -132,9 +132,9 @@ func (o *operator) createAgentToken(purpose, secret string) {
 // accessorOf derives a token's accessor ID from its secret.
 func accessorOf(secret string) string { return "acce5505" + secret[8:] }
 
-// endure injects the faults of an episode, ends them, and waits for the cluster to recover.
-func (o *operator) endure(e episode) {
-	o.disturb()
+// runEpisode injects the faults of an episode, ends them, and waits for the cluster to recover.
+func (o *operator) runEpisode(e episode) {
+	o.markUnstable()
 	var heals []func()
 	for i, f := range e.faults {
 		o.locked(func() { o.injected = append(o.injected, f.name) })
@@ -142,22 +142,22 @@ func (o *operator) endure(e episode) {
 		if o.rng.IntN(3) == 0 {
 			dc = o.dcs[len(o.dcs)-1]
 		}
-		at := &incident{operator: o, user: o.in(dc), alone: len(e.faults) == 1}
-		at.leader = at.findLeader()
-		tells := []func(*user){register, insertOnce, freshReads, deleteOnce}
+		inc := &incident{operator: o, user: o.in(dc), onlyFault: len(e.faults) == 1}
+		inc.leader = inc.findLeader()
+		fns := []func(*user){linearizableRegister, insertOnce, freshReads, deleteOnce}
 		if i == 0 && e.duration > 0 {
-			tells = append(tells, contend, boundStaleness, cacheAge, flappingCheck)
+			fns = append(fns, lockContention, maxStaleReads, cacheAge, flappingCheck)
 			if o.acl() {
-				tells = append(tells, revocation)
+				fns = append(fns, revocation)
 			}
 		}
-		for _, tell := range tells {
-			o.launch(func(u *user) { tell(u.in(dc)) })
+		for _, fn := range fns {
+			o.launch(func(u *user) { fn(u.in(dc)) })
 		}
 		o.sleep(between(o.rng, 0, 3*time.Millisecond+8*o.LAN))
 		o.note("%s in %s:", f.name, dc.name)
-		f.inject(at)
-		heals = append(heals, at.heals...)
+		f.inject(inc)
+		heals = append(heals, inc.heals...)
 		o.launch(readBaseline)
 		o.sleep(e.duration / time.Duration(len(e.faults)))
 	}
@@ -167,23 +167,23 @@ func (o *operator) endure(e episode) {
 	for _, heal := range shuffled(o.rng, heals) {
 		heal()
 	}
-	healed := time.Now()
+	healedAt := time.Now()
 	o.restartAll()
 	o.awaitHealth()
 	if len(heals) > 0 {
-		o.sleep(time.Until(healed.Add(staleConnections)))
+		o.sleep(time.Until(healedAt.Add(staleConnWindow)))
 	}
-	o.declareCalm()
+	o.markStable()
 }
 
-// staleConnections is how long after a fault an agent may still try a connection that
+// staleConnWindow is how long after a fault an agent may still try a connection that
 // the fault has broken.
-const staleConnections = 11 * time.Second
+const staleConnWindow = 11 * time.Second
 
 // restartAll starts the agents that are down, with random gaps.
 func (o *operator) restartAll() {
 	for _, n := range shuffled(o.rng, o.nodes) {
-		if !n.up() {
+		if !n.isRunning() {
 			o.restart(n)
 			o.sleep(pick(o.rng, 0, 50*time.Millisecond, 3*time.Second))
 		}
@@ -198,23 +198,23 @@ func (o *operator) restart(n *node) {
 	o.launch(auditSome)
 }
 
-func (o *operator) declareCalm() {
+func (o *operator) markStable() {
 	o.note("the cluster is healthy")
-	o.locked(func() { o.calmSince = time.Now() })
+	o.locked(func() { o.stableSince = time.Now() })
 	for _, n := range o.nodes {
 		n.mayExit.Store(false)
 	}
 }
 
-// recoveryTime bounds how long a cluster takes to become healthy. The slowest part is
+// recoveryTimeout bounds how long a cluster takes to become healthy. The slowest part is
 // gossip, which tries to reconnect to a failed member about every 30 s.
-const recoveryTime = 3 * time.Minute
+const recoveryTimeout = 3 * time.Minute
 
 // awaitHealth waits until every server votes, every agent sees all others alive, and
 // every agent can reach every datacenter and check tokens.
 func (o *operator) awaitHealth() {
-	u := o.checks(recovers)
-	deadline := time.Now().Add(recoveryTime)
+	u := o.asserting(recovers)
+	deadline := time.Now().Add(recoveryTimeout)
 	await := func(f func()) { u.within(max(time.Until(deadline), 20*time.Second), f) }
 	for _, dc := range o.dcs {
 		await(func() {
@@ -233,13 +233,15 @@ func (o *operator) awaitHealth() {
 		if o.acl() && n.server && n.dc != o.dcs[0] {
 			await(func() {
 				r := u.at(n).do("GET", "acl/replication", nil)
-				if at, _ := time.Parse(time.RFC3339, r.field("LastSuccess")); time.Since(at) > tokenTTL/2 {
+				if lastSuccess, _ := time.Parse(time.RFC3339, r.field("LastSuccess")); time.Since(lastSuccess) > tokenTTL/2 {
 					u.failf("%v; want a recent LastSuccess", r)
 				}
 			})
 		}
 		for _, dc := range o.dcs {
-			await(func() { u.at(n).change(func(v *user) { v.dc = dc }).do("GET", "operator/raft/configuration", nil).ok() })
+			await(func() {
+				u.at(n).copyWith(func(v *user) { v.dc = dc }).do("GET", "operator/raft/configuration", nil).ok()
+			})
 		}
 	}
 }
@@ -249,10 +251,10 @@ func repeat(word string, n int) string { return strings.TrimSpace(strings.Repeat
 // An incident is one fault in one datacenter.
 type incident struct {
 	*user
-	operator *operator
-	leader   *node // when the fault began; a random server if there was none
-	alone    bool  // the cluster was healthy, and no other fault will overlap this one
-	heals    []func()
+	operator  *operator
+	leader    *node // when the fault began; a random server if there was none
+	onlyFault bool  // the cluster was healthy, and no other fault will overlap this one
+	heals     []func()
 }
 
 func (in *incident) findLeader() *node {
@@ -264,8 +266,8 @@ func (in *incident) findLeader() *node {
 	return pick(in.rng, in.dc.servers...)
 }
 
-// victim returns the leader half of the time, and otherwise one of the candidates.
-func (in *incident) victim(candidates []*node) *node {
+// pickVictim returns the leader half of the time, and otherwise one of the candidates.
+func (in *incident) pickVictim(candidates []*node) *node {
 	return pick(in.rng, in.leader, pick(in.rng, candidates...))
 }
 
@@ -276,34 +278,34 @@ const (
 	otherFailover  = 6 * time.Second
 )
 
-// expectService checks that a fault which affects only the given node does not keep the
+// expectAvailable checks that a fault which affects only the given node does not keep the
 // other agents from using the datacenter.
-func (in *incident) expectService(affected *node) {
-	if !in.alone || affected.server && len(in.dc.servers) < 3 {
+func (in *incident) expectAvailable(affected *node) {
+	if !in.onlyFault || affected.server && len(in.dc.servers) < 3 {
 		return
 	}
 	agents := without(in.nodes, affected)
-	in.checks(available).concurrently(len(agents), func(u *user, i int) {
+	in.asserting(available).concurrently(len(agents), func(u *user, i int) {
 		u.via = agents[i]
-		bound, key := otherFailover, fmt.Sprint("kv/probe/", u.via)
+		timeout, key := otherFailover, fmt.Sprint("kv/probe/", u.via)
 		if affected == in.leader && u.via.dc == u.dc {
-			bound = leaderFailover
+			timeout = leaderFailover
 		}
-		u.within(bound, func() { u.put(key, u.now().String()) })
-		u.within(bound, func() { u.do("GET", key, nil).ok() })
-		u.within(bound, func() { u.sendDNS("baseline.service", dns.TypeA).definite().ok() })
+		u.within(timeout, func() { u.put(key, u.now().String()) })
+		u.within(timeout, func() { u.do("GET", key, nil).ok() })
+		u.within(timeout, func() { u.sendDNS("baseline.service", dns.TypeA).definite().ok() })
 	})
 }
 
 // expectStaleReads checks that a server without a leader still serves stale reads.
 func (in *incident) expectStaleReads(n *node) {
-	if !in.alone || !n.server || in.DownPolicy == "deny" || in.acl() && in.dc != in.dcs[0] {
+	if !in.onlyFault || !n.server || in.DownPolicy == "deny" || in.acl() && in.dc != in.dcs[0] {
 		return
 	}
-	u := in.at(n).checks(available)
+	u := in.at(n).asserting(available)
 	u.within(otherFailover, func() {
-		u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).is(in.dc.name)
+		u.do("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(in.dc.name)
 		u.do("GET", "health/service/baseline?stale", nil).has("#", 1)
-		u.sendDNS("baseline.service", dns.TypeA).definite().is(baselineAddress)
+		u.sendDNS("baseline.service", dns.TypeA).definite().wantBody(baselineAddress)
 	})
 }

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// policy creates a policy, and returns the list of links to it.
-func (u *user) policy(name, rules string) []object {
+// createPolicy creates a policy, and returns the list of links to it.
+func (u *user) createPolicy(name, rules string) []object {
 	return []object{{"ID": u.put("acl/policy", object{"Name": name, "Rules": rules}).field("ID")}}
 }
 
-// grant creates a token with the given rules, and returns its secret.
-func (u *user) grant(rules string) string {
+// createToken creates a token with the given rules, and returns its secret.
+func (u *user) createToken(rules string) string {
 	secret := u.random.UUID()
-	u.put("acl/token", object{"SecretID": secret, "AccessorID": accessorOf(secret), "Policies": u.policy(secret, rules)})
-	u.awaitCopy()
+	u.put("acl/token", object{"SecretID": secret, "AccessorID": accessorOf(secret), "Policies": u.createPolicy(secret, rules)})
+	u.awaitReplication()
 	return secret
 }
 
-// awaitCopy gives a secondary datacenter the time to copy a new token and its policies.
-func (u *user) awaitCopy() {
+// awaitReplication gives a secondary datacenter the time to copy a new token and its policies.
+func (u *user) awaitReplication() {
 	if u.dc != u.dcs[0] {
 		u.sleep(2 * time.Second)
 	}
@@ -32,43 +32,43 @@ func (u *user) awaitCopy() {
 // event; AGENT for the node of the agent that is asked; SESSION, QUERY and TOKEN for IDs;
 // and SECRET for that token's secret. The external node has TOKEN as its ID, too.
 type operation struct {
-	needs   string // such as "key:NAME:read operator::write"
-	unless  string // a permission that would do instead
-	request string // method, path and body
-	shows   string // a read succeeds without its permissions too, but then lacks this text
+	needs       string // such as "key:NAME:read operator::write"
+	alternative string // a permission that would do instead
+	request     string // method, path and body
+	wantText    string // a read succeeds without its permissions too, but then lacks this text
 }
 
 var operations = []operation{
 	{needs: "key:NAME:read", request: "GET kv/NAME"},
 	{needs: "key:NAME:read", request: "GET kv/NAME?raw&stale"},
 	{needs: "key_prefix:NAME:list", request: "GET kv/NAME?keys"},
-	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?recurse", shows: "NAME/sub"},
-	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?keys", shows: "NAME/sub"},
-	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?recurse&changes", shows: "NAME/sub"},
+	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?recurse", wantText: "NAME/sub"},
+	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?keys", wantText: "NAME/sub"},
+	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: "GET kv/NAME?recurse&changes", wantText: "NAME/sub"},
 	{needs: "key:NAME:write", request: "PUT kv/NAME?acquire=SESSION v"},
 	{needs: "key:NAME/new:write", request: "DELETE kv/NAME/new"},
 	{needs: "key_prefix:NAME/t:write key:NAME/tree/leaf:write", request: "DELETE kv/NAME/t?recurse"},
-	{needs: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get","Key":"NAME"}}]`, shows: `"Value"`},
-	{needs: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get-or-empty","Key":"NAME"}}]`, shows: `"Value"`},
+	{needs: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get","Key":"NAME"}}]`, wantText: `"Value"`},
+	{needs: "key:NAME:read", request: `PUT txn [{"KV":{"Verb":"get-or-empty","Key":"NAME"}}]`, wantText: `"Value"`},
 	{needs: "key:NAME/new:write", request: `PUT txn [{"KV":{"Verb":"check-not-exists","Key":"NAME/new"}}]`},
-	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: `PUT txn [{"KV":{"Verb":"get-tree","Key":"NAME"}}]`, shows: "NAME/sub"},
+	{needs: "key_prefix:NAME:list key:NAME/sub:read", request: `PUT txn [{"KV":{"Verb":"get-tree","Key":"NAME"}}]`, wantText: "NAME/sub"},
 	{needs: "key:NAME:write key:NAME/sub:write", request: `PUT txn [{"KV":{"Verb":"set","Key":"NAME"}},{"KV":{"Verb":"lock","Key":"NAME/sub","Session":"SESSION"}}]`},
 	{needs: "key_prefix:NAME/t:write key:NAME/tree/leaf:write", request: `PUT txn [{"KV":{"Verb":"delete-tree","Key":"NAME/t"}}]`},
 	{needs: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"set","Node":{"Node":"NAME","Address":"192.0.2.9"}}}]`},
 	{needs: "service:NAME:write service:NAME2:write", request: `PUT txn [{"Service":{"Verb":"set","Node":"NAME","Service":{"ID":"id","Service":"NAME2"}}}]`},
-	{needs: "service:NAME:write", unless: "node:NAME:write", request: `PUT txn [{"Service":{"Verb":"delete","Node":"NAME","Service":{"ID":"id"}}}]`},
-	{needs: "service:NAME:write", unless: "node:NAME:write", request: `PUT txn [{"Check":{"Verb":"delete","Check":{"Node":"NAME","CheckID":"of-service"}}}]`},
+	{needs: "service:NAME:write", alternative: "node:NAME:write", request: `PUT txn [{"Service":{"Verb":"delete","Node":"NAME","Service":{"ID":"id"}}}]`},
+	{needs: "service:NAME:write", alternative: "node:NAME:write", request: `PUT txn [{"Check":{"Verb":"delete","Check":{"Node":"NAME","CheckID":"of-service"}}}]`},
 	{needs: "node:NAME:write", request: `PUT txn [{"Node":{"Verb":"delete","Node":{"ID":"TOKEN","Node":"NAME2"}}}]`},
-	{needs: "node:NAME:read", request: `PUT txn [{"Node":{"Verb":"get","Node":{"Node":"NAME"}}}]`, shows: "192.0.2"},
-	{needs: "service:NAME:read", request: `PUT txn [{"Service":{"Verb":"get","Node":"NAME","Service":{"ID":"id"}}}]`, shows: `"Port"`},
-	{needs: "service:NAME:read", request: `PUT txn [{"Check":{"Verb":"get","Check":{"Node":"NAME","CheckID":"of-service"}}}]`, shows: `"Status"`},
+	{needs: "node:NAME:read", request: `PUT txn [{"Node":{"Verb":"get","Node":{"Node":"NAME"}}}]`, wantText: "192.0.2"},
+	{needs: "service:NAME:read", request: `PUT txn [{"Service":{"Verb":"get","Node":"NAME","Service":{"ID":"id"}}}]`, wantText: `"Port"`},
+	{needs: "service:NAME:read", request: `PUT txn [{"Check":{"Verb":"get","Check":{"Node":"NAME","CheckID":"of-service"}}}]`, wantText: `"Status"`},
 
 	{needs: "session:NAME:write", request: `PUT session/create {"Node":"NAME","NodeChecks":[]}`},
 	{needs: "session:NAME:write", request: "PUT session/renew/SESSION"},
 	{needs: "session:NAME:write", request: "PUT session/destroy/SESSION"},
-	{needs: "session:NAME:read", request: "GET session/info/SESSION", shows: "SESSION"},
-	{needs: "session:NAME:read", request: "GET session/node/NAME", shows: "SESSION"},
-	{needs: "session:NAME:read", request: "GET session/list", shows: "SESSION"},
+	{needs: "session:NAME:read", request: "GET session/info/SESSION", wantText: "SESSION"},
+	{needs: "session:NAME:read", request: "GET session/node/NAME", wantText: "SESSION"},
+	{needs: "session:NAME:read", request: "GET session/list", wantText: "SESSION"},
 
 	{needs: "node:NAME:write", request: `PUT catalog/register {"Node":"NAME","Address":"192.0.2.10"}`},
 	{needs: "service:NAME:write service:NAME2:write", request: `PUT catalog/register {"Node":"NAME","SkipNodeUpdate":true,"Service":{"ID":"id","Service":"NAME2"}}`},
@@ -77,18 +77,18 @@ var operations = []operation{
 	{needs: "node:NAME2:write", request: `PUT catalog/register {"Node":"NAME2","Address":"192.0.2.10","SkipNodeUpdate":true}`},
 	{needs: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME"}`},
 	{needs: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME","CheckID":"of-node"}`},
-	{needs: "service:NAME:write", unless: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME","ServiceID":"id"}`},
-	{needs: "node:NAME:read", request: "GET catalog/nodes", shows: `"NAME"`},
-	{needs: "service:NAME:read", request: "GET catalog/services", shows: `"NAME"`},
-	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/services?filter=Node==`NAME`", shows: `"NAME"`},
-	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/service/NAME", shows: "NAME"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/node/NAME", shows: `"id"`},
-	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/node-services/NAME", shows: `"id"`},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/service/NAME", shows: "NAME"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/service/NAME?cached", shows: "NAME"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/node/NAME", shows: "of-service"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/checks/NAME", shows: "of-service"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET health/state/passing?filter=Node==`NAME`", shows: "of-service"},
+	{needs: "service:NAME:write", alternative: "node:NAME:write", request: `PUT catalog/deregister {"Node":"NAME","ServiceID":"id"}`},
+	{needs: "node:NAME:read", request: "GET catalog/nodes", wantText: `"NAME"`},
+	{needs: "service:NAME:read", request: "GET catalog/services", wantText: `"NAME"`},
+	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/services?filter=Node==`NAME`", wantText: `"NAME"`},
+	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/service/NAME", wantText: "NAME"},
+	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/node/NAME", wantText: `"id"`},
+	{needs: "node:NAME:read service:NAME:read", request: "GET catalog/node-services/NAME", wantText: `"id"`},
+	{needs: "node:NAME:read service:NAME:read", request: "GET health/service/NAME", wantText: "NAME"},
+	{needs: "node:NAME:read service:NAME:read", request: "GET health/service/NAME?cached", wantText: "NAME"},
+	{needs: "node:NAME:read service:NAME:read", request: "GET health/node/NAME", wantText: "of-service"},
+	{needs: "node:NAME:read service:NAME:read", request: "GET health/checks/NAME", wantText: "of-service"},
+	{needs: "node:NAME:read service:NAME:read", request: "GET health/state/passing?filter=Node==`NAME`", wantText: "of-service"},
 	{needs: "node:NAME:write", request: `PUT coordinate/update {"Node":"NAME","Coord":{"Vec":[0,0,0,0,0,0,0,0],"Error":1,"Height":0.001}}`},
 
 	{needs: "query:NAME2:write", request: `POST query {"Name":"NAME2","Service":{"Service":"s"}}`},
@@ -96,14 +96,14 @@ var operations = []operation{
 	{needs: "query:NAME:write", request: "DELETE query/QUERY"},
 	{needs: "query:NAME:read", request: "GET query/QUERY"},
 	{needs: "query:NAME:read", request: "GET query/NAME/explain"},
-	{needs: "query:NAME:read", unless: "acl::write", request: "GET query", shows: "QUERY"},
-	{needs: "node:NAME:read service:NAME:read", request: "GET query/NAME/execute", shows: `"id"`},
+	{needs: "query:NAME:read", alternative: "acl::write", request: "GET query", wantText: "QUERY"},
+	{needs: "node:NAME:read service:NAME:read", request: "GET query/NAME/execute", wantText: `"id"`},
 
 	{needs: "agent:AGENT:read", request: "GET agent/self"},
-	{needs: "node:AGENT:read", request: "GET agent/members", shows: `"AGENT"`},
+	{needs: "node:AGENT:read", request: "GET agent/members", wantText: `"AGENT"`},
 	{needs: "node:AGENT:write", request: "PUT agent/check/register " + `{"Name":"NAME2","TTL":"1h","Status":"passing"}`},
-	{needs: "service:NAME-local:read", request: "GET agent/services", shows: "NAME-local"},
-	{needs: "service:NAME-local:read", request: "GET agent/checks", shows: "NAME-local"},
+	{needs: "service:NAME-local:read", request: "GET agent/services", wantText: "NAME-local"},
+	{needs: "service:NAME-local:read", request: "GET agent/checks", wantText: "NAME-local"},
 	{needs: "service:NAME-local:read", request: "GET agent/service/NAME-id"},
 	{needs: "service:NAME-local:write service:NAME2:write", request: `PUT agent/service/register {"ID":"NAME-id","Name":"NAME2"}`},
 	{needs: "service:NAME-local:write", request: "PUT agent/service/deregister/NAME-id"},
@@ -118,16 +118,16 @@ var operations = []operation{
 	{needs: "operator::read", request: "GET operator/autopilot/configuration"},
 	{needs: "operator::write", request: `PUT operator/autopilot/configuration?cas=1 {}`},
 	{needs: "acl::read", request: "GET acl/policies"},
-	{needs: "acl::write", request: "GET acl/token/TOKEN", shows: "SECRET"},
-	{needs: "acl::write", request: "GET acl/tokens", shows: "SECRET"},
+	{needs: "acl::write", request: "GET acl/token/TOKEN", wantText: "SECRET"},
+	{needs: "acl::write", request: "GET acl/tokens", wantText: "SECRET"},
 	{needs: "acl::write", request: "PUT acl/token {}"},
 	{needs: "acl::write", request: "PUT acl/token/TOKEN/clone {}"},
 	{needs: "acl::write", request: `PUT acl/role {"Name":"NAME"}`},
 	{needs: "acl::write", request: "GET snapshot"},
 }
 
-// forbidden are operations that would disturb the run, so only their rejection is tried.
-var forbidden = []operation{
+// disruptiveOperations are operations that would disturb the run, so only their rejection is tried.
+var disruptiveOperations = []operation{
 	{needs: "agent:AGENT:write", request: "PUT agent/leave"},
 	{needs: "agent:AGENT:write", request: "PUT agent/reload"},
 	{needs: "agent:AGENT:write", request: `PUT agent/token/agent_recovery {"Token":"TOKEN"}`},
@@ -145,29 +145,29 @@ var forbidden = []operation{
 // permissions tries an operation with a token that has everything except one permission
 // that it needs, and then with a token that has only those that it needs.
 func permissions(u *user) {
-	u = u.hurried().owner().checks(authorized)
-	name, secret := u.name("guarded"), u.random.UUID()
+	u = u.withoutDelay().pinToAgent().asserting(authorized)
+	name, secret := u.uniqueName("guarded"), u.random.UUID()
 	u.put("txn", []object{kvOp("set", name, "v"), kvOp("set", name+"/sub", "v")})
 	u.put("catalog/register", object{"Node": name, "ID": accessorOf(secret), "Address": "192.0.2.9", "Service": object{"ID": "id", "Service": name}, "Checks": []object{
 		{"CheckID": "of-node", "Status": "passing"}, {"CheckID": "of-service", "ServiceID": "id", "Status": "passing"}}})
 	u.put("agent/service/register", object{"ID": name + "-id", "Name": name + "-local", "Check": object{"TTL": "1h"}})
 	u.put("acl/token", object{"SecretID": secret, "AccessorID": accessorOf(secret), "Local": u.CopyTokens})
-	fill := strings.NewReplacer("NAME", name, "AGENT", u.via.name, "TOKEN", accessorOf(secret), "SECRET", secret,
+	expand := strings.NewReplacer("NAME", name, "AGENT", u.via.name, "TOKEN", accessorOf(secret), "SECRET", secret,
 		"SESSION", u.put("session/create", object{"Node": name, "NodeChecks": []string{}}).field("ID"),
 		"QUERY", u.do("POST", "query", object{"Name": name, "Service": object{"Service": name}}).field("ID")).Replace
 
-	u.tryWithout(pick(u.rng, forbidden...), fill)
+	u.expectDenied(pick(u.rng, disruptiveOperations...), expand)
 	ops := shuffled(u.rng, operations)[:6]
 	for _, op := range ops {
-		u.tryWithout(op, fill)
+		u.expectDenied(op, expand)
 	}
 	for _, op := range ops {
 		var rules string
-		for need := range strings.FieldsSeq(fill(op.needs)) {
+		for need := range strings.FieldsSeq(expand(op.needs)) {
 			rules += rule(need)
 		}
-		if r := u.as(u.grant(rules)).try(op, fill).ok(); !strings.Contains(r.body, fill(op.shows)) {
-			u.failf("%v; with %s, want %q in it", r, rules, fill(op.shows))
+		if r := u.as(u.createToken(rules)).sendOperation(op, expand).ok(); !strings.Contains(r.body, expand(op.wantText)) {
+			u.failf("%v; with %s, want %q in it", r, rules, expand(op.wantText))
 		}
 		if !strings.HasPrefix(op.request, "GET") {
 			break // it may have changed what the others need
@@ -175,26 +175,26 @@ func permissions(u *user) {
 	}
 }
 
-func (u *user) try(op operation, fill func(string) string) *response {
-	parts := append(strings.SplitN(fill(op.request), " ", 3), "")
+func (u *user) sendOperation(op operation, expand func(string) string) *response {
+	parts := append(strings.SplitN(expand(op.request), " ", 3), "")
 	return u.do(parts[0], parts[1], parts[2])
 }
 
-// tryWithout checks that an operation is denied if one of its permissions is missing.
-func (u *user) tryWithout(op operation, fill func(string) string) {
+// expectDenied checks that an operation is denied if one of its permissions is missing.
+func (u *user) expectDenied(op operation, expand func(string) string) {
 	var rules string
-	missing := strings.Fields(fill(pick(u.rng, strings.Fields(op.needs)...) + " " + op.unless))
+	missing := strings.Fields(expand(pick(u.rng, strings.Fields(op.needs)...) + " " + op.alternative))
 	for _, permission := range missing {
-		lower := strings.NewReplacer(":write", ":read", ":list", ":read", ":read", ":deny")
-		rules += rule(lower.Replace(permission))
+		downgrade := strings.NewReplacer(":write", ":read", ":list", ":read", ":read", ":deny")
+		rules += rule(downgrade.Replace(permission))
 	}
 	for _, resource := range []string{"key_prefix", "node_prefix", "service_prefix", "session_prefix", "query_prefix", "agent_prefix", "event_prefix", "operator", "keyring", "acl"} {
 		if !strings.Contains(rules, resource+" =") {
 			rules += rule(resource + "::write")
 		}
 	}
-	r := u.as(u.grant(rules)).try(op, fill)
-	hidden := op.shows != "" && !strings.Contains(r.body, fill(op.shows))
+	r := u.as(u.createToken(rules)).sendOperation(op, expand)
+	hidden := op.wantText != "" && !strings.Contains(r.body, expand(op.wantText))
 	if denied := r.status == 403 || r.status == 409 && strings.Contains(r.body, "Permission denied"); !denied && !hidden {
 		u.failf("%v; the token lacks %s", r, missing)
 	}
@@ -202,9 +202,9 @@ func (u *user) tryWithout(op operation, fill func(string) string) {
 
 // rule returns the rule for a permission such as "key:a:read".
 func rule(permission string) string {
-	need := strings.Split(permission, ":")
-	if slices.Contains([]string{"operator", "keyring", "acl"}, need[0]) {
-		return fmt.Sprintf("%s = %q\n", need[0], need[2])
+	parts := strings.Split(permission, ":")
+	if slices.Contains([]string{"operator", "keyring", "acl"}, parts[0]) {
+		return fmt.Sprintf("%s = %q\n", parts[0], parts[2])
 	}
-	return fmt.Sprintf("%s %q { policy = %q }\n", need[0], need[1], need[2])
+	return fmt.Sprintf("%s %q { policy = %q }\n", parts[0], parts[1], parts[2])
 }

@@ -12,22 +12,22 @@ import (
 	"praetor/internal/agent"
 )
 
-// syncTime bounds how long a change on an agent takes to reach the catalog.
-const syncTime = 20 * time.Second
+// syncTimeout bounds how long a change on an agent takes to reach the catalog.
+const syncTimeout = 20 * time.Second
 
-// insist repeats f until its assertions hold. A procedure disturbs the cluster, but it
+// retry repeats f until its assertions hold. A procedure disturbs the cluster, but it
 // must make progress.
-func (in *incident) insist(f func()) { in.within(syncTime, f) }
+func (in *incident) retry(f func()) { in.within(syncTimeout, f) }
 
-// replicated reports whether the datacenter survives the loss of a server.
-func (in *incident) replicated() bool { return len(in.dc.servers) >= 3 }
+// toleratesFailure reports whether the datacenter survives the loss of a server.
+func (in *incident) toleratesFailure() bool { return len(in.dc.servers) >= 3 }
 
-// expendable returns a node whose data the datacenter can do without.
-func (in *incident) expendable() *node {
-	if !in.replicated() {
+// pickExpendable returns a node whose data the datacenter can do without.
+func (in *incident) pickExpendable() *node {
+	if !in.toleratesFailure() {
 		return pick(in.rng, without(in.dc.nodes, in.dc.servers...)...)
 	}
-	return in.victim(in.dc.nodes)
+	return in.pickVictim(in.dc.nodes)
 }
 
 func (n *node) id() string {
@@ -35,10 +35,10 @@ func (n *node) id() string {
 }
 
 func replaceDisk(in *incident) {
-	n := in.expendable()
+	n := in.pickExpendable()
 	id := n.id()
 	in.crash(n)
-	in.expectService(n)
+	in.expectAvailable(n)
 	n.wipe()
 	keepID := in.rng.IntN(2) == 0
 	in.note("  wipe %s; it keeps its node ID: %t", n, keepID)
@@ -48,64 +48,66 @@ func replaceDisk(in *incident) {
 	in.sleep(pick(in.rng, 0, 15*time.Second))
 }
 
-func leaveAndReturn(in *incident) {
-	n := in.expendable()
+func leaveAndRejoin(in *incident) {
+	n := in.pickExpendable()
 	in.note("  %s leaves", n)
 	n.wipes.Add(1) // its services leave the catalog, which stories do not expect
 	in.at(n).put("agent/leave", nil)
 	n.stop()
-	rest := in.at(in.anyOf(in.dc.nodes))
-	in.insist(func() { rest.get("health/node/"+n.name+"?filter=Status==passing+and+CheckID==serfHealth").has("#", 0) })
-	in.insist(func() { rest.get("status/peers").has("#", len(without(in.dc.servers, n))) })
-	in.expectService(n)
+	remaining := in.at(in.pickRunning(in.dc.nodes))
+	in.retry(func() {
+		remaining.get("health/node/"+n.name+"?filter=Status==passing+and+CheckID==serfHealth").has("#", 0)
+	})
+	in.retry(func() { remaining.get("status/peers").has("#", len(without(in.dc.servers, n))) })
+	in.expectAvailable(n)
 }
 
 func transferLeadership(in *incident) {
-	if !in.replicated() {
+	if !in.toleratesFailure() {
 		return
 	}
-	to := pick(in.rng, without(in.dc.servers, in.leader)...)
-	in.note("  from %s to %s", in.leader, to)
-	in.put("operator/raft/transfer-leader?id="+to.id(), nil)
-	in.insist(func() { in.get("status/leader").is(fmt.Sprintf(`"%v:8300"`, to.addr)) })
+	target := pick(in.rng, without(in.dc.servers, in.leader)...)
+	in.note("  from %s to %s", in.leader, target)
+	in.put("operator/raft/transfer-leader?id="+target.id(), nil)
+	in.retry(func() { in.get("status/leader").wantBody(fmt.Sprintf(`"%v:8300"`, target.addr)) })
 }
 
-// maintainNode checks that maintenance mode hides a node's services, and survives a restart.
-func maintainNode(in *incident) {
-	n, service := in.anyOf(in.dc.nodes), "maintained-"+in.random.UUID()
+// nodeMaintenance checks that maintenance mode hides a node's services, and survives a restart.
+func nodeMaintenance(in *incident) {
+	n, service := in.pickRunning(in.dc.nodes), "maintained-"+in.random.UUID()
 	u := in.at(n)
 	u.put("agent/service/register", object{"Name": service})
-	in.insist(func() { in.get("health/service/"+service+"?passing").has("#", 1) })
+	in.retry(func() { in.get("health/service/"+service+"?passing").has("#", 1) })
 	in.note("  %s", n)
 	u.put("agent/maintenance?enable=true", nil)
 	if in.rng.IntN(2) == 0 {
 		in.crash(n)
 		in.operator.restart(n)
 	}
-	in.insist(func() { u.get("agent/health/service/id/" + service).code(503) })
-	in.insist(func() { in.dig(service+".service", dns.TypeA).code(404) })
+	in.retry(func() { u.get("agent/health/service/id/" + service).wantStatus(503) })
+	in.retry(func() { in.dig(service+".service", dns.TypeA).wantStatus(404) })
 	u.put("agent/maintenance?enable=false", nil)
 	if in.rng.IntN(2) == 0 {
 		in.crash(n)
 		in.operator.restart(n)
 	}
-	in.within(recoveryTime, func() { in.dig(service+".service", dns.TypeA).is(n.addr.String()) })
+	in.within(recoveryTimeout, func() { in.dig(service+".service", dns.TypeA).wantBody(n.addr.String()) })
 }
 
 func (in *incident) reload(n *node) {
 	n.saveConfig()
-	in.insist(func() { in.at(n).put("agent/reload", nil) })
+	in.retry(func() { in.at(n).put("agent/reload", nil) })
 }
 
 // reloadConfiguration adds, changes and removes a service in an agent's file.
 func reloadConfiguration(in *incident) {
-	n, service := in.anyOf(in.dc.nodes), "file-"+in.random.UUID()
+	n, service := in.pickRunning(in.dc.nodes), "file-"+in.random.UUID()
 	in.note("  %s", n)
 	for port := 1; port <= 2; port++ {
 		n.config["service"] = object{"name": service, "port": port, "check": object{"ttl": "10m"}}
 		n.config["node_meta"] = object{"version": fmt.Sprint(service, port)}
 		in.reload(n)
-		in.insist(func() {
+		in.retry(func() {
 			r := in.get("health/service/" + service)
 			r.has("*.Service.Port", port).has("*.Node.Meta.version", fmt.Sprint(service, port))
 		})
@@ -117,7 +119,7 @@ func reloadConfiguration(in *incident) {
 	in.at(n).get("agent/service/"+service).has("Port", 2)
 	delete(n.config, "service")
 	in.reload(n)
-	in.insist(func() { in.get("catalog/service/"+service).has("#", 0) })
+	in.retry(func() { in.get("catalog/service/"+service).has("#", 0) })
 	in.at(n).get("agent/checks?filter=ServiceID==`"+service+"`").has("#", 0)
 }
 
@@ -126,7 +128,7 @@ func restoreBackup(in *incident) {
 	key := "kv/backup-" + in.random.UUID()
 	in.put(key, "old")
 	in.put(key+"-leader", "former holder")
-	in.rewind(func() {
+	in.allowRollback(func() {
 		in.sleep(time.Second) // for writes in flight
 		backup := in.get("snapshot" + pick(in.rng, "", "?stale")).ok().body
 		in.put(key, "new")
@@ -135,34 +137,34 @@ func restoreBackup(in *incident) {
 		holder := in.externalSession(object{})
 		locks := []string{key + "-leader", key + "-new-lock"} // the backup has only the first
 		for _, lock := range locks {
-			in.put(lock+"?acquire="+holder, "holder").is("true")
+			in.put(lock+"?acquire="+holder, "holder").wantBody("true")
 		}
 
-		for _, at := range []int{len(backup) / 2, len(backup) - 6} { // in the state, and in the final checksum
-			damaged := []byte(backup)
-			damaged[at] ^= 1
-			in.do("PUT", "snapshot", string(damaged)).code(400)
+		for _, offset := range []int{len(backup) / 2, len(backup) - 6} { // in the state, and in the final checksum
+			corrupted := []byte(backup)
+			corrupted[offset] ^= 1
+			in.do("PUT", "snapshot", string(corrupted)).wantStatus(400)
 		}
-		in.do("PUT", "snapshot", backup[:len(backup)-30]).code(400)
-		in.get(key + "?raw").is("new")
+		in.do("PUT", "snapshot", backup[:len(backup)-30]).wantStatus(400)
+		in.get(key + "?raw").wantBody("new")
 
-		watcher, woken := in.fork(), make(chan *response, 1)
+		watcher, watchResult := in.fork(), make(chan *response, 1)
 		go func() {
-			defer close(woken)
-			attempt(func() { woken <- watcher.send("GET", fmt.Sprint(key, "?raw&wait=30s&index=", index), nil) })
+			defer close(watchResult)
+			attempt(func() { watchResult <- watcher.send("GET", fmt.Sprint(key, "?raw&wait=30s&index=", index), nil) })
 		}()
 		in.sleep(time.Second)
 		in.note("  restore")
 		in.put("snapshot", backup)
 		restored := time.Now()
-		in.get(key + "?raw").is("old")
-		in.get(key + "/added").code(404)
+		in.get(key + "?raw").wantBody("old")
+		in.get(key + "/added").wantStatus(404)
 		for _, lock := range locks {
 			in.get(lock).has("0.Session", holder)
-			in.get(lock + "?raw").is("holder")
+			in.get(lock + "?raw").wantBody("holder")
 		}
 		in.put("session/destroy/"+holder, nil)
-		if r := <-woken; r != nil && (r.definite().is("old").index() <= index || r.back.After(restored.Add(5*time.Second))) {
+		if r := <-watchResult; r != nil && (r.definite().wantBody("old").index() <= index || r.received.After(restored.Add(5*time.Second))) {
 			in.failf("%v; want a prompt response with an index above %d", r, index)
 		}
 		in.sleep(2 * time.Second) // for the other datacenter to copy the tokens
@@ -172,7 +174,7 @@ func restoreBackup(in *incident) {
 // loseQuorum cuts the power of all servers, and returns them in random order. All of them
 // have the writes that count, so the choice of a survivor does not matter.
 func (in *incident) loseQuorum() []*node {
-	in.rewind(func() {
+	in.allowRollback(func() {
 		in.sleep(time.Second)
 		in.powerOff(in.dc.servers...)
 	})
@@ -185,10 +187,10 @@ func (in *incident) recoverAlone(n *node) {
 	r, err := agent.OpenRecovery(n.path("data"), n.logDisk())
 	if err == nil {
 		defer r.Close()
-		err = r.Alone()
+		err = r.MakeSoleVoter()
 	}
 	if err != nil {
-		in.checks(recovers).failf("recover %s: %v", n, err)
+		in.asserting(recovers).failf("recover %s: %v", n, err)
 	}
 }
 
@@ -203,8 +205,8 @@ func (in *incident) writePeersFile(n *node, peers []*node) {
 
 // awaitLeader waits until the datacenter accepts writes through n.
 func (in *incident) awaitLeader(n *node) {
-	u := in.at(n).checks(recovers)
-	u.within(recoveryTime, func() { u.put("kv/ready", in.now().String()) })
+	u := in.at(n).asserting(recovers)
+	u.within(recoveryTimeout, func() { u.put("kv/ready", in.now().String()) })
 }
 
 // replace wipes stopped servers, which then join as new ones.
@@ -219,36 +221,36 @@ func (in *incident) replace(servers ...*node) {
 
 // recoverQuorum follows the manual: the survivors form the cluster, and new servers join.
 func recoverQuorum(in *incident) {
-	if !in.replicated() {
+	if !in.toleratesFailure() {
 		return
 	}
-	servers, kept := in.loseQuorum(), 1
+	servers, survivors := in.loseQuorum(), 1
 	if in.rng.IntN(2) == 0 {
 		in.recoverAlone(servers[0])
 	} else {
-		kept += in.rng.IntN(2)
-		for _, n := range servers[:kept] {
-			in.writePeersFile(n, servers[:kept])
+		survivors += in.rng.IntN(2)
+		for _, n := range servers[:survivors] {
+			in.writePeersFile(n, servers[:survivors])
 		}
 	}
-	for _, n := range servers[:kept] {
+	for _, n := range servers[:survivors] {
 		in.operator.restart(n)
 	}
 	in.awaitLeader(servers[0])
-	in.replace(servers[kept:]...)
+	in.replace(servers[survivors:]...)
 }
 
 func leaveWAN(in *incident) {
 	if in.acl() && in.dc != in.dcs[0] { // without the primary, the operator's token may stop working
 		in.user = in.in(in.dcs[0])
 	}
-	n, other := in.anyOf(in.dc.servers), in.otherDC()
+	n, other := in.pickRunning(in.dc.servers), in.otherDC()
 	in.note("  at %s", n)
 	in.at(n).put("agent/leave-wan", nil)
 	for _, s := range in.dc.servers {
 		in.within(time.Minute, func() { in.at(s).get("catalog/datacenters").has("*", in.dc.name) })
 	}
-	if n = in.anyOf(in.dc.servers); in.rng.IntN(2) == 0 {
+	if n = in.pickRunning(in.dc.servers); in.rng.IntN(2) == 0 {
 		in.crash(n)
 		in.operator.restart(n)
 		in.awaitLeader(n)
@@ -256,5 +258,5 @@ func leaveWAN(in *incident) {
 		in.at(n).get("catalog/datacenters").has("*", in.dc.name)
 	}
 	in.note("  rejoin at %s", n)
-	in.insist(func() { in.at(n).put(fmt.Sprintf("agent/join/%v?wan=true", in.anyOf(other.servers).addr), nil) })
+	in.retry(func() { in.at(n).put(fmt.Sprintf("agent/join/%v?wan=true", in.pickRunning(other.servers).addr), nil) })
 }

@@ -2,11 +2,11 @@ package faulttest
 
 import "time"
 
-// promoteWithoutCopy makes a secondary that has never replicated its own primary.
-func promoteWithoutCopy(in *incident) {
+// promoteUnreplicated makes a secondary that has never replicated its own primary.
+func promoteUnreplicated(in *incident) {
 	in.user = in.in(in.dcs[1])
 	n := in.dc.servers[0]
-	in.rewind(func() {
+	in.allowRollback(func() {
 		in.powerOff(in.dc.nodes...)
 		n.wipe()
 		delete(n.config["acl"].(object)["tokens"].(object), "replication")
@@ -18,10 +18,10 @@ func promoteWithoutCopy(in *incident) {
 		n.saveConfig()
 		n.start()
 		in.sleep(10 * time.Second)
-		anybody := in.at(n).as("").checks(authorized)
-		anybody.send("PUT", "acl/bootstrap", nil).code(403)
+		anonymous := in.at(n).as("").asserting(authorized)
+		anonymous.send("PUT", "acl/bootstrap", nil).wantStatus(403)
 		n.writeFile([]byte("1\n"), "data", "acl-bootstrap-reset")
-		anybody.send("PUT", "acl/bootstrap", nil).ok()
-		anybody.send("PUT", "acl/bootstrap", nil).code(403)
+		anonymous.send("PUT", "acl/bootstrap", nil).ok()
+		anonymous.send("PUT", "acl/bootstrap", nil).wantStatus(403)
 	})
 }

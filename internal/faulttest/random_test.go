@@ -44,28 +44,28 @@ func TestRandomFaults(t *testing.T) {
 			l := randomLayout(rng)
 			plan := randomPlan(rng, l)
 			if *faultFlag != "" {
-				plan = planOf(t, rng, l, *faultFlag)
+				plan = planMatching(t, rng, l, *faultFlag)
 			}
-			r := simulate(t, seed, l, func(o *operator) { o.conduct(plan) })
+			r := simulate(t, seed, l, func(o *operator) { o.runPlan(plan) })
 			if r.failure == nil {
 				return
 			}
 			if k := r.failure.known; k != nil {
-				t.Skipf("known failure: %s\n%s", k.name, r.explain())
+				t.Skipf("known failure: %s\n%s", k.name, r.failureReport())
 			}
-			t.Errorf("%s%s", r.explain(), map[bool]string{true: fmt.Sprintf(" -fault %q", *faultFlag)}[*faultFlag != ""])
+			t.Errorf("%s%s", r.failureReport(), map[bool]string{true: fmt.Sprintf(" -fault %q", *faultFlag)}[*faultFlag != ""])
 		})
 	}
 }
 
-// planOf returns a plan with one of the faults whose names contain the text.
-func planOf(t *testing.T, rng *rand.Rand, l layout, text string) []episode {
-	matches := slices.DeleteFunc(slices.Concat(accidents, procedures, mistakes), func(f fault) bool { return !strings.Contains(f.name, text) })
+// planMatching returns a plan with one of the faults whose names contain the text.
+func planMatching(t *testing.T, rng *rand.Rand, l layout, substr string) []episode {
+	matches := slices.DeleteFunc(slices.Concat(outages, procedures, mistakes), func(f fault) bool { return !strings.Contains(f.name, substr) })
 	if len(matches) == 0 {
-		t.Fatalf("no fault has %q in its name; see faults_test.go", text)
+		t.Fatalf("no fault has %q in its name; see faults_test.go", substr)
 	}
 	f := pick(rng, matches...)
-	if f.needs != nil && !f.needs(l) {
+	if f.requires != nil && !f.requires(l) {
 		t.Skipf("this seed's cluster is not suitable for %q", f.name)
 	}
 	return []episode{{[]fault{f}, between(rng, 0, 20*time.Second)}}
@@ -90,16 +90,16 @@ func simulate(t *testing.T, seed uint64, l layout, act func(*operator)) *run {
 	// The label makes the traceback of a panic in an agent name the seed.
 	pprof.Do(t.Context(), pprof.Labels("seed", fmt.Sprint(seed)), func(context.Context) {
 		synctest.Test(t, func(*testing.T) {
-			r.began = time.Now()
+			r.startTime = time.Now()
 			r.ctx, r.abort = context.WithCancel(context.Background())
 			c := newCluster(r)
-			o := &operator{user: c.newUser(0).hurried().locally()}
+			o := &operator{user: c.newUser(0).withoutDelay().locally()}
 			defer o.tearDown()
-			o.play(func(*user) {
+			o.runWorkload(func(*user) {
 				if v, finished := attempt(func() { act(o) }); v != nil {
 					panic(*v)
 				} else if !finished {
-					o.checks(available).failf("a request of the operator failed, although no fault explains that")
+					o.asserting(available).failf("a request of the operator failed, although no fault explains that")
 				}
 			})
 		})
@@ -113,7 +113,7 @@ func (o *operator) tearDown() {
 	for _, n := range slices.Concat(o.nodes, o.guests) {
 		n.kill()
 	}
-	o.playing.Wait()
+	o.activeUsers.Wait()
 	o.app.stop()
 	o.users.Kill()
 	sleep(time.Minute) // for timeouts

@@ -16,7 +16,7 @@ import (
 
 // recoverTwice runs the recovery on each survivor, as one would with peers.json.
 func recoverTwice(in *incident) {
-	if !in.replicated() {
+	if !in.toleratesFailure() {
 		return
 	}
 	servers := in.loseQuorum()
@@ -27,7 +27,7 @@ func recoverTwice(in *incident) {
 		in.operator.restart(n)
 		in.sleep(pick(in.rng, 0, time.Second))
 	}
-	in.carryOn()
+	in.runWorkloads()
 	in.expectOneHistory(servers[:2]...)
 	in.replace(servers[2:]...)
 }
@@ -37,38 +37,38 @@ func (in *incident) expectOneHistory(servers ...*node) {
 	for _, writer := range servers {
 		in.awaitLeader(writer)
 		key := "kv/history-" + in.random.UUID()
-		u := in.checks(linearizable)
-		u.at(writer).within(recoveryTime, func() { u.at(writer).put(key, "x") })
+		u := in.asserting(linearizable)
+		u.at(writer).within(recoveryTimeout, func() { u.at(writer).put(key, "x") })
 		for _, n := range servers {
-			u.at(n).get(key + "?raw&consistent").is("x")
+			u.at(n).get(key + "?raw&consistent").wantBody("x")
 		}
 	}
 }
 
 // peersFileOnOne tries to help a server that was down by listing all servers for it.
 func peersFileOnOne(in *incident) {
-	in.helpNeedlessly(func(n *node) { in.writePeersFile(n, in.dc.servers) })
+	in.applyNeedlessRepair(func(n *node) { in.writePeersFile(n, in.dc.servers) })
 }
 
 // recoverNeedlessly runs the recovery on a server whose peers still have a leader.
-func recoverNeedlessly(in *incident) { in.helpNeedlessly(in.recoverAlone) }
+func recoverNeedlessly(in *incident) { in.applyNeedlessRepair(in.recoverAlone) }
 
-func (in *incident) helpNeedlessly(help func(*node)) {
-	if !in.replicated() {
+func (in *incident) applyNeedlessRepair(repair func(*node)) {
+	if !in.toleratesFailure() {
 		return
 	}
-	n := in.victim(in.dc.servers)
+	n := in.pickVictim(in.dc.servers)
 	in.crash(n)
-	in.carryOn()
-	help(n)
+	in.runWorkloads()
+	repair(n)
 	in.operator.restart(n)
-	in.carryOn()
+	in.runWorkloads()
 	in.expectOneHistory(in.dc.servers...)
 	in.expectFile(n, "peers.json.ignored")
 }
 
 func (in *incident) expectFile(n *node, name string) {
-	u := in.checks(documented)
+	u := in.asserting(documented)
 	u.within(time.Second, func() {
 		if _, err := os.Stat(n.path("data", "raft", name)); err != nil {
 			u.failf("%v", err)
@@ -79,17 +79,17 @@ func (in *incident) expectFile(n *node, name string) {
 // loseQuorumWithLaggard cuts the power of all servers. The first of the result has
 // missed the given number of writes to the returned key.
 func (in *incident) loseQuorumWithLaggard(writes int) (servers []*node, key string) {
-	laggard, key := in.victim(in.dc.servers), "kv/late-"+in.random.UUID()
+	laggard, key := in.pickVictim(in.dc.servers), "kv/late-"+in.random.UUID()
 	in.crash(laggard)
 	for range writes {
-		in.checks(recovers).within(recoveryTime, func() { in.hurried().put(key, "x") })
+		in.asserting(recovers).within(recoveryTimeout, func() { in.withoutDelay().put(key, "x") })
 	}
 	return append([]*node{laggard}, without(in.loseQuorum(), laggard)...), key
 }
 
 // recoverLaggard chooses the wrong one of two survivors, and then the right one.
 func recoverLaggard(in *incident) {
-	if !in.replicated() {
+	if !in.toleratesFailure() {
 		return
 	}
 	servers, key := in.loseQuorumWithLaggard(1)
@@ -99,7 +99,7 @@ func recoverLaggard(in *incident) {
 	in.sleep(20 * time.Second)
 	if len(servers) > 3 { // of three servers, these two are a majority
 		if r := in.at(servers[0]).send("GET", "status/leader", nil); r.body != `""`+"\n" && r.body != `""` {
-			in.checks(durable).failf("%v; want no leader, since %s has a newer log", r, servers[1])
+			in.asserting(durable).failf("%v; want no leader, since %s has a newer log", r, servers[1])
 		}
 		servers[1].stop()
 		in.sleep(30 * time.Second)
@@ -107,7 +107,7 @@ func recoverLaggard(in *incident) {
 		servers[1].start()
 	}
 	in.expectOneHistory(servers[:2]...)
-	in.at(servers[0]).checks(durable).get(key + "?raw").is("x")
+	in.at(servers[0]).asserting(durable).get(key + "?raw").wantBody("x")
 	in.replace(servers[2:]...)
 }
 
@@ -120,7 +120,7 @@ func peersFileWithLaggard(in *incident) {
 		in.sleep(pick(in.rng, 0, 30*time.Second))
 	}
 	in.expectOneHistory(servers[:2]...)
-	in.at(servers[0]).checks(durable).get(key + "?raw").is("x")
+	in.at(servers[0]).asserting(durable).get(key + "?raw").wantBody("x")
 	in.expectFile(servers[0], "peers.json.applied")
 	in.expectFile(servers[1], "peers.json.applied")
 }
@@ -140,7 +140,7 @@ func peersFileWithWiped(in *incident) {
 // reviveOldServers gives the servers that were thought lost their power back. For a
 // while they reach the client agents, but not the recovered server.
 func reviveOldServers(in *incident) {
-	if !in.replicated() {
+	if !in.toleratesFailure() {
 		return
 	}
 	in.allowExits()
@@ -148,14 +148,14 @@ func reviveOldServers(in *incident) {
 	in.recoverAlone(servers[0])
 	in.operator.restart(servers[0])
 	in.awaitLeader(servers[0])
-	in.carryOn()
+	in.runWorkloads()
 	heal := in.partition(servers[:1], servers[1:], pick[uint16](in.rng, 0, 8300))
 	for _, n := range servers[1:] {
 		in.operator.restart(n)
 	}
 	in.sleep(pick(in.rng, 0, 3*time.Second, 10*time.Second))
 	heal()
-	in.carryOn()
+	in.runWorkloads()
 	in.sleep(45 * time.Second) // for gossip to reconnect; then each has rejoined or stopped
 	in.replace(without(servers, running(servers)...)...)
 }
@@ -174,8 +174,8 @@ func divergeOldServers(in *incident) {
 	in.expectDivergence(servers[0], servers[1:], heal)
 }
 
-// recoverTwiceApart recovers two servers that cannot reach each other. The later one wins.
-func recoverTwiceApart(in *incident) {
+// recoverTwicePartitioned recovers two servers that cannot reach each other. The later one wins.
+func recoverTwicePartitioned(in *incident) {
 	servers := in.loseQuorum()
 	heal := in.partition(servers[1:2], without(in.nodes, servers[1]), 0)
 	for _, n := range []*node{servers[1], servers[0]} {
@@ -196,10 +196,10 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 		in.at(losers[0]).put("kv/side", fmt.Sprint("loser-", i))
 	}
 	heal()
-	u := in.checks(durable)
+	u := in.asserting(durable)
 	for _, n := range losers {
-		u.within(recoveryTime, func() {
-			if text, _ := n.exit.Load().(string); n.up() || !strings.Contains(text, "remove the directory "+n.path("data", "raft")) {
+		u.within(recoveryTimeout, func() {
+			if text, _ := n.exitError.Load().(string); n.isRunning() || !strings.Contains(text, "remove the directory "+n.path("data", "raft")) {
 				u.failf("%s runs, or has stopped without advice: %q", n, text)
 			}
 		})
@@ -226,7 +226,7 @@ func (in *incident) expectDivergence(winner *node, losers []*node, heal func()) 
 	in.operator.restartAll()
 	in.operator.awaitHealth()
 	for _, n := range in.dc.nodes {
-		u.at(n).get("kv/side?raw").is("winner")
+		u.at(n).get("kv/side?raw").wantBody("winner")
 	}
 }
 
@@ -243,9 +243,9 @@ func reviveWithWitness(in *incident, witnesses []*node) {
 	for _, n := range slices.Concat(witnesses, servers[1:]) {
 		n.start()
 	}
-	u := in.checks(oneHolder)
+	u := in.asserting(oneHolder)
 	for _, n := range []*node{servers[1], witnesses[0], servers[2]} {
-		if r := u.at(n).change(func(v *user) { v.dc = in.dc }).send("PUT", "kv/lock", "old"); !r.failed() {
+		if r := u.at(n).copyWith(func(v *user) { v.dc = in.dc }).send("PUT", "kv/lock", "old"); !r.failed() {
 			u.failf("%v; want an error from servers that have missed a recovery", r)
 		}
 	}
@@ -255,13 +255,15 @@ func reviveWithWitness(in *incident, witnesses []*node) {
 	in.awaitLeader(servers[1])
 	in.at(servers[1]).put("kv/side", "second")
 	servers[0].start()
-	u = u.checks(durable)
-	u.within(recoveryTime, func() {
-		if servers[0].up() {
+	u = u.asserting(durable)
+	u.within(recoveryTimeout, func() {
+		if servers[0].isRunning() {
 			u.failf("%s still runs with the history of the first recovery", servers[0])
 		}
 	})
 	for _, n := range slices.Concat(witnesses, servers[1:]) {
-		u.within(time.Minute, func() { u.at(n).change(func(v *user) { v.dc = in.dc }).do("GET", "kv/side?raw", nil).is("second") })
+		u.within(time.Minute, func() {
+			u.at(n).copyWith(func(v *user) { v.dc = in.dc }).do("GET", "kv/side?raw", nil).wantBody("second")
+		})
 	}
 }

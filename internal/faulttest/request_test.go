@@ -23,9 +23,9 @@ const requestTimeout = 40 * time.Second
 // A response is the outcome of an HTTP request or a DNS query.
 type response struct {
 	*user
-	request    string
-	node       *node
-	call, back time.Time
+	request        string
+	node           *node
+	sent, received time.Time
 
 	status int // 0 if no response arrived; then body is the error
 	header http.Header
@@ -33,7 +33,7 @@ type response struct {
 }
 
 func (r *response) String() string {
-	return fmt.Sprintf("%s at %s -> %d %.200q after %v", r.request, r.node, r.status, r.body, r.back.Sub(r.call).Round(time.Millisecond))
+	return fmt.Sprintf("%s at %s -> %d %.200q after %v", r.request, r.node, r.status, r.body, r.received.Sub(r.sent).Round(time.Millisecond))
 }
 
 // agentFor returns the agent for the next request. Some requests for the servers go
@@ -43,14 +43,14 @@ func (u *user) agentFor(local bool) *node {
 	case u.via != nil:
 		return u.via
 	case !local && !u.direct && u.rng.IntN(3) == 0:
-		return u.anyOf(u.nodes)
+		return u.pickRunning(u.nodes)
 	}
-	return u.anyOf(u.dc.nodes)
+	return u.pickRunning(u.dc.nodes)
 }
 
 // exchange lets do talk to the agent of n, and records the outcome.
 func (u *user) exchange(n *node, request string, do func(context.Context, *process, *response) error) *response {
-	r := &response{user: u, request: request, node: n, call: time.Now(), body: "the agent is down"}
+	r := &response{user: u, request: request, node: n, sent: time.Now(), body: "the agent is down"}
 	if p := n.process.Load(); p != nil {
 		ctx, cancel := context.WithTimeout(p.ctx, requestTimeout)
 		defer cancel()
@@ -58,24 +58,24 @@ func (u *user) exchange(n *node, request string, do func(context.Context, *proce
 			r.status, r.body = 0, err.Error()
 		}
 	}
-	r.back = time.Now()
+	r.received = time.Now()
 	u.tracef("%v", r)
 	return r
 }
 
 var (
-	discovery       = regexp.MustCompile(`^(catalog|health|query)`) // the paths that discovery_max_stale applies to
+	discoveryPath   = regexp.MustCompile(`^(catalog|health|query)`) // the paths that discovery_max_stale applies to
 	consistencyMode = regexp.MustCompile(`[?&](stale|max_stale|consistent|leader)`)
 )
 
 // send makes one HTTP request below /v1/. A body that is not a string is sent as JSON.
 func (u *user) send(method, path string, body any) *response {
-	u.sleep(between(u.rng, 0, u.pace))
+	u.sleep(between(u.rng, 0, u.maxDelay))
 	n := u.agentFor(strings.HasPrefix(path, "agent/") || strings.HasPrefix(path, "event/"))
 	if n.dc != u.dc {
 		path = withQuery(path, "dc="+u.dc.name)
 	}
-	if u.StaleDiscovery && method == "GET" && discovery.MatchString(path) && !consistencyMode.MatchString(path) {
+	if u.StaleDiscovery && method == "GET" && discoveryPath.MatchString(path) && !consistencyMode.MatchString(path) {
 		path = withQuery(path, "leader")
 	}
 	var data []byte
@@ -119,7 +119,7 @@ func withQuery(path, param string) string {
 // sendDNS makes one DNS query. A name without a final dot is in the user's datacenter.
 // The status is 200, 404 for NXDOMAIN, or 500; the body has the records' data, sorted.
 func (u *user) sendDNS(name string, qtype uint16) *response {
-	u.sleep(between(u.rng, 0, u.pace))
+	u.sleep(between(u.rng, 0, u.maxDelay))
 	n, transport := u.agentFor(dns.IsFqdn(name)), pick(u.rng, "udp", "udp", "tcp")
 	if !dns.IsFqdn(name) {
 		if n.dc != u.dc || u.rng.IntN(4) == 0 {
@@ -153,8 +153,8 @@ func (u *user) sendDNS(name string, qtype uint16) *response {
 
 // failed reports whether the request ended in an error that a client would retry.
 func (r *response) failed() bool {
-	unsure := r.status == 403 && strings.Contains(r.body, "cannot be checked now")
-	return r.status == 0 || r.status == 500 || unsure
+	tokenUnverifiable := r.status == 403 && strings.Contains(r.body, "cannot be checked now")
+	return r.status == 0 || r.status == 500 || tokenUnverifiable
 }
 
 // definite returns r unless it failed. A failure is a violation in a calm cluster.
@@ -162,16 +162,16 @@ func (r *response) definite() *response {
 	if !r.failed() {
 		return r
 	}
-	if r.calmFrom(r.call) {
-		r.checks(available).failf("%v", r)
+	if r.stableFrom(r.sent) {
+		r.asserting(available).failf("%v", r)
 	}
 	panic(abandoned{})
 }
 
-// retried repeats a read that a fault has made fail, until it has a definite response.
-func (u *user) retried(read func() *response) *response {
+// retryRead repeats a read that a fault has made fail, until it has a definite response.
+func (u *user) retryRead(read func() *response) *response {
 	for try := 1; ; try++ {
-		if r := read(); !r.failed() || r.calmFrom(r.call) || try == 5 {
+		if r := read(); !r.failed() || r.stableFrom(r.sent) || try == 5 {
 			return r.definite()
 		}
 		u.sleep(time.Duration(try) * 500 * time.Millisecond)
@@ -179,11 +179,11 @@ func (u *user) retried(read func() *response) *response {
 }
 
 func (u *user) get(path string) *response {
-	return u.retried(func() *response { return u.send("GET", path, nil) })
+	return u.retryRead(func() *response { return u.send("GET", path, nil) })
 }
 
 func (u *user) dig(name string, qtype uint16) *response {
-	return u.retried(func() *response { return u.sendDNS(name, qtype) })
+	return u.retryRead(func() *response { return u.sendDNS(name, qtype) })
 }
 
 func (u *user) do(method, path string, body any) *response {
@@ -193,22 +193,22 @@ func (u *user) do(method, path string, body any) *response {
 func (u *user) put(path string, body any) *response { return u.do("PUT", path, body).ok() }
 func (u *user) delete(path string) *response        { return u.do("DELETE", path, nil).ok() }
 
-// code asserts the status.
-func (r *response) code(want int) *response {
+// wantStatus asserts the status.
+func (r *response) wantStatus(want int) *response {
 	if r.status == want {
 		return r
 	}
-	if r.status == 403 && !r.calmFrom(r.call) && (r.secret != r.root || r.node.dc != r.dcs[0] || r.dc != r.dcs[0]) {
+	if r.status == 403 && !r.stableFrom(r.sent) && (r.secret != r.root || r.node.dc != r.dcs[0] || r.dc != r.dcs[0]) {
 		panic(abandoned{}) // an agent that is cut off may not know the token or its policy yet
 	}
 	r.failf("%v; want status %d", r, want)
 	return nil
 }
 
-func (r *response) ok() *response { return r.code(200) }
+func (r *response) ok() *response { return r.wantStatus(200) }
 
-// is asserts the body of a successful response.
-func (r *response) is(want string) *response {
+// wantBody asserts the body of a successful response.
+func (r *response) wantBody(want string) *response {
 	if strings.TrimSpace(r.ok().body) != want {
 		r.failf("%v; want %.300q", r, want)
 	}
@@ -247,7 +247,7 @@ func (r *response) field(path string) string {
 	return strings.TrimSpace(fmt.Sprintln(values...))
 }
 
-func children(v any, step string) (all []any) {
+func children(v any, step string) (result []any) {
 	list, _ := v.([]any)
 	fields, _ := v.(object)
 	var keys []any
@@ -302,24 +302,24 @@ func (u *user) watch(path string, change func()) *response {
 	}
 	before := u.get(path)
 	blocking := withQuery(path, fmt.Sprintf("index=%d&wait=20s&%s", before.index(), pick(u.rng, modes...)))
-	watcher, woken := u.fork().hurried(), make(chan *response, 1)
+	watcher, watchResult := u.fork().withoutDelay(), make(chan *response, 1)
 	go func() {
-		defer close(woken)
-		attempt(func() { woken <- watcher.send("GET", blocking, nil) })
+		defer close(watchResult)
+		attempt(func() { watchResult <- watcher.send("GET", blocking, nil) })
 	}()
 	u.sleep(between(u.rng, 300*time.Millisecond, 2*time.Second))
-	changing := time.Now()
+	changeStart := time.Now()
 	change()
-	changed := time.Now()
-	r := <-woken
+	changeEnd := time.Now()
+	r := <-watchResult
 	switch {
 	case r == nil:
 		panic(abandoned{})
-	case !u.calmFrom(before.call):
+	case !u.stableFrom(before.sent):
 		return u.get(path)
-	case r.definite().back.Before(changing):
+	case r.definite().received.Before(changeStart):
 		u.failf("%v; it returned before anything had changed", r)
-	case r.index() <= before.index() || r.back.After(changed.Add(2*time.Second)):
+	case r.index() <= before.index() || r.received.After(changeEnd.Add(2*time.Second)):
 		u.failf("%v with index %d; want a prompt response with an index above %d", r, r.index(), before.index())
 	}
 	r.user = u

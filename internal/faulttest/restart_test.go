@@ -18,41 +18,41 @@ import (
 // but it must not deny a write that it has acknowledged.
 func restartAlone(in *incident) {
 	key, n := "kv/last-"+in.random.UUID(), in.leader
-	in.insist(func() { in.at(n).put(key, "last-write") })
+	in.retry(func() { in.at(n).put(key, "last-write") })
 	in.at(n).get(key) // n has applied it
 	in.sleep(pick(in.rng, time.Millisecond, 2*time.Second))
 	in.powerOff(in.dc.servers...)
 	in.sleep(time.Minute)
 	n.start()
 	for _, via := range running(in.dc.nodes) {
-		u := in.at(via).checks(neverAbsent)
+		u := in.at(via).asserting(neverAbsent)
 		if r := u.send("GET", key+"?raw&stale", nil); !r.failed() {
-			r.is("last-write")
+			r.wantBody("last-write")
 		}
 		if r := u.send("GET", "snapshot?stale", nil); !r.failed() && !bytes.Contains(gunzip([]byte(r.ok().body)), []byte("last-write")) {
 			u.failf("the backup from %s lacks the last write", via)
 		}
-		if r := u.send("GET", key+"?max_stale=50s", nil); !r.failed() && in.replicated() {
-			u.checks(boundedStale).failf("%v; want an error, since the data is a minute old", r)
+		if r := u.send("GET", key+"?max_stale=50s", nil); !r.failed() && in.toleratesFailure() {
+			u.asserting(boundedStale).failf("%v; want an error, since the data is a minute old", r)
 		}
 	}
 }
 
 func gunzip(b []byte) []byte { return must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(b))))) }
 
-// readEverythingTooEarly restarts one server twice. First its disk proves that its whole
+// readBeforeCatchUp restarts one server twice. First its disk proves that its whole
 // log is committed, so it serves. Then it does not, and every read of the state must fail.
-func readEverythingTooEarly(in *incident) {
-	n, u := in.leader, in.at(in.leader).checks(neverAbsent)
+func readBeforeCatchUp(in *incident) {
+	n, u := in.leader, in.at(in.leader).asserting(neverAbsent)
 	in.sleep(time.Second)
 	in.powerOff(in.dc.servers...)
 	in.sleep(time.Minute)
 	n.start()
-	r := u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).is(in.dc.name).hasHeader("X-Consul-KnownLeader", "false")
+	r := u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(in.dc.name).hasHeader("X-Consul-KnownLeader", "false")
 	if age, _ := time.ParseDuration(r.header.Get("X-Consul-LastContact") + "ms"); age < time.Minute || age > 2*time.Minute {
 		u.failf("the age is %v, want a little over a minute", age)
 	}
-	u.sendDNS("baseline.service", dns.TypeA).is(baselineAddress)
+	u.sendDNS("baseline.service", dns.TypeA).wantBody(baselineAddress)
 
 	n.stop()
 	check(n.drive.mount().Remove("committed"))
@@ -69,23 +69,23 @@ func readEverythingTooEarly(in *incident) {
 			path += "11111111-1111-4111-8111-111111111111"
 		}
 		for _, query := range []string{"?stale", "?stale&cached", "?stale&index=1&wait=1s"} {
-			if r := u.hurried().send("GET", path+query, nil); r.status == 200 || r.status == 404 {
+			if r := u.withoutDelay().send("GET", path+query, nil); r.status == 200 || r.status == 404 {
 				u.failf("%v; want an error", r)
 			}
 		}
 	}
 	for _, via := range running(in.dc.nodes) {
-		u.at(via).send("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).code(500)
+		u.at(via).send("PUT", "txn?stale", []object{kvOp("get", baselineKey, "")}).wantStatus(500)
 		for _, name := range []string{"baseline.service", "baseline.node", "baseline.query", "1.2.0.192.in-addr.arpa."} {
-			u.at(via).sendDNS(name, map[bool]uint16{false: dns.TypeA, true: dns.TypePTR}[strings.HasSuffix(name, ".")]).code(500)
+			u.at(via).sendDNS(name, map[bool]uint16{false: dns.TypeA, true: dns.TypePTR}[strings.HasSuffix(name, ".")]).wantStatus(500)
 		}
 	}
 	u.send("GET", "operator/raft/configuration?stale", nil).has("Servers.#", len(in.dc.servers))
 }
 
-// boundDNS checks dns_config.allow_stale and max_stale at a server, at a client agent
+// dnsStalenessLimits checks dns_config.allow_stale and max_stale at a server, at a client agent
 // and in the other datacenter, while only one server of dc1 runs.
-func boundDNS(in *incident) {
+func dnsStalenessLimits(in *incident) {
 	server, other := in.dc.servers[0], in.dcs[1]
 	agents := []*node{server, in.dc.nodes[len(in.dc.nodes)-1], other.nodes[len(other.nodes)-1]}
 	for _, c := range []struct {
@@ -104,9 +104,9 @@ func boundDNS(in *incident) {
 		in.operator.awaitHealth()
 		for _, status := range []int{200, c.status} {
 			for _, n := range agents {
-				u := in.at(n).checks(boundedStale)
-				u.within(5*time.Second, func() { u.sendDNS("baseline.service.dc1.consul.", dns.TypeA).code(status) })
-				u.within(5*time.Second, func() { u.sendDNS("baseline.query.dc1.consul.", dns.TypeA).code(status) })
+				u := in.at(n).asserting(boundedStale)
+				u.within(5*time.Second, func() { u.sendDNS("baseline.service.dc1.consul.", dns.TypeA).wantStatus(status) })
+				u.within(5*time.Second, func() { u.sendDNS("baseline.query.dc1.consul.", dns.TypeA).wantStatus(status) })
 			}
 			in.powerOff(running(in.dc.servers[1:])...)
 			in.sleep(6 * time.Second)
@@ -128,18 +128,18 @@ func restartLaggard(in *incident) {
 	n.start()
 	in.sleep(5 * time.Second)
 	for _, via := range running(in.dc.nodes) {
-		u := in.at(via).checks(neverAbsent)
-		u.within(10*time.Second, func() { u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).is(in.dc.name) })
+		u := in.at(via).asserting(neverAbsent)
+		u.within(10*time.Second, func() { u.send("GET", "kv/"+baselineKey+"?raw&stale", nil).wantBody(in.dc.name) })
 		for _, path := range []string{"kv/late/key?", "kv/late/?keys&", "kv/late/?recurse&", "health/service/late?", "health/node/late?",
 			"catalog/service/late?cached&", "catalog/node/late?", "catalog/node-services/late?", "query/late/execute?"} {
-			u.send("GET", path+"stale", nil).code(500)
+			u.send("GET", path+"stale", nil).wantStatus(500)
 		}
-		u.send("PUT", "txn?stale", []object{kvOp("get", "late/key", "")}).code(500)
+		u.send("PUT", "txn?stale", []object{kvOp("get", "late/key", "")}).wantStatus(500)
 		for _, name := range []string{"late.service", "late.node", "late.query"} {
-			u.sendDNS(name, dns.TypeA).code(500)
+			u.sendDNS(name, dns.TypeA).wantStatus(500)
 		}
 	}
 	in.operator.restartAll()
 	in.operator.awaitHealth()
-	in.at(n).get("kv/never-written?stale").code(404)
+	in.at(n).get("kv/never-written?stale").wantStatus(404)
 }

@@ -19,14 +19,14 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// closeBound is the documented time within which an agent closes a connection
+// closeTimeout is the documented time within which an agent closes a connection
 // whose key or certificate is no longer valid.
-const closeBound = 2 * time.Second
+const closeTimeout = 2 * time.Second
 
 func TestRevocation(t *testing.T) {
 	testdepth.SkipIfShort(t, "each case runs a cluster of whole agents")
 	keyed := layout{Servers: []int{3}, Encryption: "key", LAN: time.Millisecond}
-	two := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
+	twoDCs := layout{Servers: []int{3, 1}, Encryption: "key", WAN: 5 * time.Millisecond}
 	certs := layout{Servers: []int{3}, Encryption: "certificates"}
 	tokens := layout{Servers: []int{3}, Encryption: "none", DownPolicy: "extend-cache"}
 	for _, c := range []struct {
@@ -35,8 +35,8 @@ func TestRevocation(t *testing.T) {
 		seeds  uint64
 		inject func(*incident)
 	}{
-		{"key rotated while an agent is down", keyed, 6, rotateKeyWithoutOne},
-		{"key rotated with two datacenters", two, 2, rotateKeyWithoutOne},
+		{"key rotated while an agent is down", keyed, 6, rotateKeyWithAgentDown},
+		{"key rotated with two datacenters", twoDCs, 2, rotateKeyWithAgentDown},
 		{"key rotated with a closed WAN port", keyed, 1, rotateKeyWithoutWAN},
 		{"key removed with open connections", keyed, 1, removeKeyInUse},
 		{"key rotated under load", keyed, 1, rotateKeyUnderLoad},
@@ -50,13 +50,13 @@ func TestRevocation(t *testing.T) {
 			t.Run(fmt.Sprint(c.name, "/", seed), func(t *testing.T) {
 				r := simulate(t, seed, c.layout, func(o *operator) {
 					o.setUp()
-					o.disturb()
+					o.markUnstable()
 					in := &incident{operator: o, user: o.in(o.dcs[0])}
 					in.leader = in.findLeader()
 					c.inject(in)
 				})
 				if r.failure != nil {
-					t.Error(r.explain())
+					t.Error(r.failureReport())
 				}
 			})
 		}
@@ -65,7 +65,7 @@ func TestRevocation(t *testing.T) {
 
 // changeKey installs (POST), uses (PUT) or removes (DELETE) a gossip key.
 func (in *incident) changeKey(method, key string) {
-	in.insist(func() { in.send(method, "operator/keyring", object{"Key": key}).ok() })
+	in.retry(func() { in.send(method, "operator/keyring", object{"Key": key}).ok() })
 }
 
 // replaceKey makes a whole rotation.
@@ -79,7 +79,7 @@ func (in *incident) replaceKey(next string) {
 // awaitFailure waits until all running agents that share a pool with n list it as failed.
 func (in *incident) awaitFailure(n *node) {
 	for _, other := range running(in.nodes) {
-		in.within(recoveryTime, func() {
+		in.within(recoveryTimeout, func() {
 			if other.dc == n.dc {
 				in.at(other).get("agent/members?filter=Name=="+n.name).has("*.Status", 4)
 			}
@@ -90,60 +90,60 @@ func (in *incident) awaitFailure(n *node) {
 	}
 }
 
-// lacksKey checks that a key is in none of the node's keyring files.
-func (in *incident) lacksKey(n *node, key string) {
+// expectKeyRemoved checks that a key is in none of the node's keyring files.
+func (in *incident) expectKeyRemoved(n *node, key string) {
 	for _, file := range []string{"local.keyring", "remote.keyring"} {
 		if b, _ := os.ReadFile(n.path("data", "serf", file)); strings.Contains(string(b), key) {
-			in.checks(revoked).failf("%s has the removed key in %s", n, file)
+			in.asserting(revoked).failf("%s has the removed key in %s", n, file)
 		}
 	}
 }
 
-// rotateKeyWithoutOne replaces the gossip key while an agent misses the last one, two or
+// rotateKeyWithAgentDown replaces the gossip key while an agent misses the last one, two or
 // three steps. Then the datacenter restarts, with the old key in every configuration.
-func rotateKeyWithoutOne(in *incident) {
-	old, next, away, missed := in.key, in.newKey(), in.expendable(), int(in.seed%3)
+func rotateKeyWithAgentDown(in *incident) {
+	old, next, offline, firstMissed := in.key, in.newKey(), in.pickExpendable(), int(in.seed%3)
 	for step, method := range []string{"POST", "PUT", "DELETE"} {
-		if step == missed {
-			in.crash(away)
-			in.awaitFailure(away)
+		if step == firstMissed {
+			in.crash(offline)
+			in.awaitFailure(offline)
 		}
 		if method != "DELETE" {
 			in.changeKey(method, next)
 		}
 	}
-	in.insist(func() {
+	in.retry(func() {
 		r := in.send("DELETE", "operator/keyring", object{"Key": old})
-		if r.status != 500 || !strings.Contains(r.body, away.name+": failed") {
-			in.checks(revoked).failf("%v; want an error that names %s, which still has the key", r, away)
+		if r.status != 500 || !strings.Contains(r.body, offline.name+": failed") {
+			in.asserting(revoked).failf("%v; want an error that names %s, which still has the key", r, offline)
 		}
 	})
 	in.key = next
-	others := without(in.dc.nodes, away)
+	others := without(in.dc.nodes, offline)
 	for _, n := range others {
 		n.kill()
 	}
-	away.config["encrypt"] = old
-	for _, n := range slices.Insert(shuffled(in.rng, others), pick(in.rng, 0, 0, in.rng.IntN(len(others))), away) {
+	offline.config["encrypt"] = old
+	for _, n := range slices.Insert(shuffled(in.rng, others), pick(in.rng, 0, 0, in.rng.IntN(len(others))), offline) {
 		n.config["encrypt"] = old
 		in.note("  start %s", n)
 		n.start()
 		in.sleep(pick(in.rng, 50*time.Millisecond, 4*time.Second))
 	}
 	in.sleep(5 * time.Second)
-	for _, n := range without(in.nodes, away) {
-		in.lacksKey(n, old)
+	for _, n := range without(in.nodes, offline) {
+		in.expectKeyRemoved(n, old)
 	}
-	if missed == 0 { // it has never had the new key
-		away.kill()
-		away.config["encrypt"] = next
-		away.start()
+	if firstMissed == 0 { // it has never had the new key
+		offline.kill()
+		offline.config["encrypt"] = next
+		offline.start()
 	}
 	in.operator.awaitHealth()
-	in.within(time.Minute, func() { in.lacksKey(away, old) })
-	in.checks(revoked).shunned(in.guest(in.dc, true, func(n *node) {
-		n.config["encrypt"], n.config["retry_join"] = old, []string{away.addr.String()}
-		n.config["retry_join_wan"] = []string{away.addr.String(), "dc1.test"}
+	in.within(time.Minute, func() { in.expectKeyRemoved(offline, old) })
+	in.asserting(revoked).expectExcluded(in.startGuest(in.dc, true, func(n *node) {
+		n.config["encrypt"], n.config["retry_join"] = old, []string{offline.addr.String()}
+		n.config["retry_join_wan"] = []string{offline.addr.String(), "dc1.test"}
 	}), true)
 	in.changeKey("DELETE", old)
 }
@@ -155,24 +155,24 @@ func removeKeyInUse(in *incident) {
 	in.at(n).put("kv/a", "")
 	in.partition([]*node{n}, without(in.nodes, n), 8301)
 	in.user = in.at(in.leader)
-	in.within(recoveryTime, func() { in.get("agent/members?filter=Name=="+n.name).has("*.Status", 4) })
+	in.within(recoveryTimeout, func() { in.get("agent/members?filter=Name=="+n.name).has("*.Status", 4) })
 	in.put("agent/force-leave/"+n.name, nil)
 	in.replaceKey(in.newKey())
-	in.sleep(closeBound)
-	in.isShutOut(n)
+	in.sleep(closeTimeout)
+	in.expectLockedOut(n)
 }
 
 // rotateKeyUnderLoad checks that closing the connections of the old key fails no write.
 func rotateKeyUnderLoad(in *incident) {
-	end := time.Now().Add(2 * closeBound)
-	in.hurried().concurrently(len(in.nodes)+1, func(u *user, i int) {
+	end := time.Now().Add(2 * closeTimeout)
+	in.withoutDelay().concurrently(len(in.nodes)+1, func(u *user, i int) {
 		if i == len(in.nodes) {
 			u.sleep(time.Second)
 			(&incident{user: u}).replaceKey(u.newKey())
 			return
 		}
 		for time.Now().Before(end) {
-			u.at(in.nodes[i]).checks(available).send("PUT", "kv/load", "").ok()
+			u.at(in.nodes[i]).asserting(available).send("PUT", "kv/load", "").ok()
 		}
 	})
 }
@@ -180,12 +180,12 @@ func rotateKeyUnderLoad(in *incident) {
 // reinstallKey returns to a removed key. An agent that has seen only the removal must
 // not undo that.
 func reinstallKey(in *incident) {
-	first, second, away := in.key, in.newKey(), in.expendable()
+	first, second, offline := in.key, in.newKey(), in.pickExpendable()
 	in.replaceKey(second)
-	in.crash(away)
-	in.awaitFailure(away)
+	in.crash(offline)
+	in.awaitFailure(offline)
 	in.changeKey("POST", first)
-	away.start()
+	offline.start()
 	in.operator.awaitHealth()
 	in.changeKey("PUT", first)
 	in.changeKey("DELETE", second)
@@ -198,7 +198,7 @@ func reinstallKey(in *incident) {
 // removeKeyWithoutFile checks that an agent with disable_keyring_file does not start with
 // a removed key.
 func removeKeyWithoutFile(in *incident) {
-	n := in.expendable()
+	n := in.pickExpendable()
 	n.kill()
 	n.config["disable_keyring_file"] = true
 	n.start()
@@ -206,19 +206,19 @@ func removeKeyWithoutFile(in *incident) {
 	in.replaceKey(in.newKey())
 	n.kill()
 	n.mayExit.Store(true)
-	if n.start(); n.up() {
-		in.checks(revoked).failf("%s starts with the removed key", n)
+	if n.start(); n.isRunning() {
+		in.asserting(revoked).failf("%s starts with the removed key", n)
 	}
 	n.config["encrypt"] = in.key
 	n.start()
 	in.operator.awaitHealth()
 }
 
-// isShutOut checks that the servers serve no request of a client agent.
-func (in *incident) isShutOut(n *node) {
+// expectLockedOut checks that the servers serve no request of a client agent.
+func (in *incident) expectLockedOut(n *node) {
 	for _, r := range []*response{in.at(n).send("PUT", "kv/shut-out", ""), in.at(n).send("GET", "kv/ready?stale&index=1", nil)} {
 		if r.status == 200 {
-			in.checks(revoked).failf("%v; the credentials of %s are no longer valid", r, n)
+			in.asserting(revoked).failf("%v; the credentials of %s are no longer valid", r, n)
 		}
 	}
 }
@@ -226,14 +226,14 @@ func (in *incident) isShutOut(n *node) {
 // connectedClient returns a client agent that has both kinds of connection to a server.
 func (in *incident) connectedClient() *node {
 	n := in.dc.nodes[len(in.dc.nodes)-1]
-	in.insist(func() { in.at(n).put("kv/ready", "") })
-	in.insist(func() { in.at(n).get("kv/ready?index=1").ok() })
+	in.retry(func() { in.at(n).put("kv/ready", "") })
+	in.retry(func() { in.at(n).get("kv/ready?index=1").ok() })
 	return n
 }
 
 // keepAlive opens an HTTPS connection with a client certificate, and makes a request.
 // The returned function checks that the agent has closed the connection.
-func (in *incident) keepAlive(n *node, cert *tls.Certificate) (isClosed func()) {
+func (in *incident) keepAlive(n *node, cert *tls.Certificate) (expectClosed func()) {
 	ctx, cancel := context.WithTimeout(in.ctx, time.Second)
 	defer cancel()
 	conn, err := network.DialTLS(ctx, in.users, n.addr.String()+":8501", &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{*cert}})
@@ -246,7 +246,7 @@ func (in *incident) keepAlive(n *node, cert *tls.Certificate) (isClosed func()) 
 	return func() {
 		defer conn.Close()
 		if requestOn(conn) == nil {
-			in.checks(revoked).failf("%s serves an open HTTPS connection whose certificate is no longer valid", n)
+			in.asserting(revoked).failf("%s serves an open HTTPS connection whose certificate is no longer valid", n)
 		}
 	}
 }
@@ -269,43 +269,43 @@ func removeCAInUse(in *incident) {
 		n.installCAs()
 		in.reload(n)
 	}
-	behind := in.connectedClient()
-	others := without(in.nodes, behind)
+	outdated := in.connectedClient()
+	others := without(in.nodes, outdated)
 	for _, n := range others {
 		n.installCertificates()
 		in.reload(n)
 	}
-	isClosed := in.keepAlive(in.anyOf(others), in.userCert)
+	expectClosed := in.keepAlive(in.pickRunning(others), in.userCert)
 	in.pkiMu.Lock()
 	in.cas = in.cas[len(in.cas)-1:]
-	in.userCert = issue(in.cas[0], "user")
+	in.userCert = issueCert(in.cas[0], "user")
 	in.pkiMu.Unlock()
 	for _, n := range others {
 		n.installCAs()
 		in.reload(n)
 	}
-	in.sleep(closeBound)
-	isClosed()
-	in.isShutOut(behind)
-	behind.installCertificates()
-	in.reload(behind)
-	in.sleep(closeBound)
+	in.sleep(closeTimeout)
+	expectClosed()
+	in.expectLockedOut(outdated)
+	outdated.installCertificates()
+	in.reload(outdated)
+	in.sleep(closeTimeout)
 }
 
 // expireCertificateInUse lets the certificates of a client agent and of a user expire.
 func expireCertificateInUse(in *incident) {
-	n, life := in.dc.nodes[len(in.dc.nodes)-1], 15*time.Second
-	brief := must(pki.Issue(in.cas[len(in.cas)-1], pki.Request{Name: "client." + in.dc.name + ".consul", Lifetime: life}))
-	cert, key, err := pki.Encode(brief)
+	n, lifetime := in.dc.nodes[len(in.dc.nodes)-1], 15*time.Second
+	shortLived := must(pki.Issue(in.cas[len(in.cas)-1], pki.Request{Name: "client." + in.dc.name + ".consul", Lifetime: lifetime}))
+	cert, key, err := pki.Encode(shortLived)
 	check(err)
 	files := n.config["tls"].(object)["defaults"].(object)
 	files["cert_file"], files["key_file"] = n.writeFile(cert, "brief.pem"), n.writeFile(key, "brief-key.pem")
 	in.reload(n)
 	in.connectedClient()
-	isClosed := in.keepAlive(in.anyOf(in.dc.servers), brief)
-	in.sleep(time.Until(brief.Leaf.NotAfter) + closeBound)
-	isClosed()
-	in.isShutOut(n)
+	expectClosed := in.keepAlive(in.pickRunning(in.dc.servers), shortLived)
+	in.sleep(time.Until(shortLived.Leaf.NotAfter) + closeTimeout)
+	expectClosed()
+	in.expectLockedOut(n)
 	n.kill() // without a server, it could not check the token of a reload
 	n.installCertificates()
 	n.start()
@@ -314,32 +314,32 @@ func expireCertificateInUse(in *incident) {
 // deleteTokenAfterOutage deletes a token that a client agent has cached, after that
 // agent's last lookup of any token has failed.
 func deleteTokenAfterOutage(in *incident) {
-	const atAgent = 2 // the use that the agent itself checks
+	const agentProbe = 2 // the use that the agent itself checks
 	n, primary := in.dc.nodes[len(in.dc.nodes)-1], in.in(in.dcs[0]).locally()
-	secret := primary.grant(readEverything)
+	secret := primary.createToken(readAllRules)
 	holder := in.at(n).as(secret)
-	in.insist(func() { holder.get(uses[atAgent].path).ok() })
+	in.retry(func() { holder.get(tokenProbes[agentProbe].path).ok() })
 	heal := in.partition([]*node{n}, in.dc.servers, 8300)
-	in.at(n).as(in.random.UUID()).works(atAgent)
+	in.at(n).as(in.random.UUID()).probeToken(agentProbe)
 	heal()
-	in.insist(func() { primary.delete("acl/token/" + accessorOf(secret)) })
-	in.sleep(staleConnections + tokenTTL + revocationSlack)
-	if r, works := holder.works(atAgent); works && in.DownPolicy != "async-cache" {
-		in.checks(revoked).failf("%v; the token was deleted more than acl.token_ttl ago", r)
+	in.retry(func() { primary.delete("acl/token/" + accessorOf(secret)) })
+	in.sleep(staleConnWindow + tokenTTL + revocationSlack)
+	if r, accepted := holder.probeToken(agentProbe); accepted && in.DownPolicy != "async-cache" {
+		in.asserting(revoked).failf("%v; the token was deleted more than acl.token_ttl ago", r)
 	}
 }
 
 // rotateKeyWithoutWAN lets a server that missed a rotation return while it can reach no
 // other member of the WAN pool. The server port accepts the keys of that pool too.
 func rotateKeyWithoutWAN(in *incident) {
-	old, next, away := in.key, in.newKey(), without(in.dc.servers, in.leader)[0]
+	old, next, offline := in.key, in.newKey(), without(in.dc.servers, in.leader)[0]
 	in.changeKey("POST", next)
 	in.changeKey("PUT", next)
-	in.crash(away)
+	in.crash(offline)
 	in.sleep(2 * time.Minute) // until both pools know
-	in.send("DELETE", "operator/keyring", object{"Key": old}).code(500)
-	in.partition([]*node{away}, in.dc.servers, 8302)
-	away.start()
+	in.send("DELETE", "operator/keyring", object{"Key": old}).wantStatus(500)
+	in.partition([]*node{offline}, in.dc.servers, 8302)
+	offline.start()
 	in.sleep(time.Minute)
-	in.lacksKey(away, old)
+	in.expectKeyRemoved(offline, old)
 }

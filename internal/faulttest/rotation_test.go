@@ -19,12 +19,12 @@ func rotateKey(in *incident) {
 	keyring := func(method, key string) *response {
 		return in.send(method, "operator/keyring", object{"Key": key})
 	}
-	refused := func(r *response) {
+	expectRejected := func(r *response) {
 		if r.status == 200 {
 			in.failf("%v; want a rejection, because it would cut agents off", r)
 		}
 	}
-	refused(keyring("PUT", next))
+	expectRejected(keyring("PUT", next))
 	if in.rng.IntN(2) == 0 { // an agent that gossip still lists as alive cannot be reached
 		n := in.dc.nodes[len(in.dc.nodes)-1]
 		heal := in.partition([]*node{n}, in.dc.servers, 8301)
@@ -34,32 +34,32 @@ func rotateKey(in *incident) {
 		heal()
 		in.operator.awaitHealth()
 	}
-	in.insist(func() { keyring("POST", next).ok() })
-	if twoDatacenters(in.layout) {
-		in.keyNeedsEveryDatacenter(old, next)
+	in.retry(func() { keyring("POST", next).ok() })
+	if hasTwoDatacenters(in.layout) {
+		in.expectKeyUseRejected(old, next)
 	}
-	refused(keyring("DELETE", old))
-	in.insist(func() { keyring("PUT", next).ok() })
-	if n := in.anyOf(in.dc.nodes); in.rng.IntN(2) == 0 {
+	expectRejected(keyring("DELETE", old))
+	in.retry(func() { keyring("PUT", next).ok() })
+	if n := in.pickRunning(in.dc.nodes); in.rng.IntN(2) == 0 {
 		in.crash(n)
 		in.operator.restart(n)
 		in.operator.awaitHealth()
 	}
-	in.insist(func() { keyring("DELETE", old).ok() })
+	in.retry(func() { keyring("DELETE", old).ok() })
 	in.key = next
-	if n := in.anyOf(in.nodes); in.rng.IntN(2) == 0 { // its configuration still has the old key
+	if n := in.pickRunning(in.nodes); in.rng.IntN(2) == 0 { // its configuration still has the old key
 		in.crash(n)
 		in.operator.restart(n)
 		in.operator.awaitHealth()
 	}
 	for _, dc := range in.dcs {
-		in.checks(revoked).shunned(in.guest(dc, false, func(n *node) { n.config["encrypt"] = old }), true)
-		in.insist(func() { in.in(dc).get("operator/keyring?local-only").has("*.Keys.@", next) })
+		in.asserting(revoked).expectExcluded(in.startGuest(dc, false, func(n *node) { n.config["encrypt"] = old }), true)
+		in.retry(func() { in.in(dc).get("operator/keyring?local-only").has("*.Keys.@", next) })
 	}
 }
 
-// guest starts an agent that is not part of the cluster, with a changed configuration.
-func (in *incident) guest(dc *datacenter, server bool, change func(*node)) *node {
+// startGuest starts an agent that is not part of the cluster, with a changed configuration.
+func (in *incident) startGuest(dc *datacenter, server bool, change func(*node)) *node {
 	o := in.operator
 	n := in.newNode(dc, fmt.Sprint("guest", len(o.guests)+1), address(8, len(o.guests)+1), server)
 	o.guests = append(o.guests, n)
@@ -71,37 +71,37 @@ func (in *incident) guest(dc *datacenter, server bool, change func(*node)) *node
 	return n
 }
 
-// shunned checks that a guest can read nothing and, if it lacks the key, cannot join.
-func (u *user) shunned(guest *node, lacksKey bool) {
+// expectExcluded checks that a guest can read nothing and, if it lacks the key, cannot join.
+func (u *user) expectExcluded(guest *node, lacksKey bool) {
 	u.sleep(3 * time.Second)
 	if r := u.at(guest).send("GET", "kv/"+baselineKey+"?stale", nil); r.status == 200 {
 		u.failf("%v; that agent must have no access", r)
 	}
-	u.within(syncTime, func() { u.in(guest.dc).get("agent/members").ok() })
+	u.within(syncTimeout, func() { u.in(guest.dc).get("agent/members").ok() })
 	if r := u.in(guest.dc).get("agent/members"); lacksKey && strings.Contains(r.body, guest.name) {
 		u.failf("%v; %s must not be able to join", r, guest)
 	}
 	guest.kill()
 	if !lacksKey {
-		u.within(recoveryTime, func() {
+		u.within(recoveryTimeout, func() {
 			u.in(guest.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
 			u.in(guest.dc).get("agent/members").has("#", len(guest.dc.nodes))
 		})
 	}
 }
 
-// startStranger starts an agent that lacks the gossip key or a valid certificate.
-func startStranger(in *incident) {
-	u := in.checks(authorized)
-	if !certified(in.layout) || in.rng.IntN(3) == 0 {
-		u.shunned(in.guest(in.dc, false, func(n *node) {
+// startUnauthorizedAgent starts an agent that lacks the gossip key or a valid certificate.
+func startUnauthorizedAgent(in *incident) {
+	u := in.asserting(authorized)
+	if !usesTLS(in.layout) || in.rng.IntN(3) == 0 {
+		u.expectExcluded(in.startGuest(in.dc, false, func(n *node) {
 			if n.config["encrypt"] = in.newKey(); in.rng.IntN(2) == 0 {
 				delete(n.config, "encrypt")
 			}
 		}), true)
 		return
 	}
-	u.shunned(in.guest(in.dc, false, func(n *node) {
+	u.expectExcluded(in.startGuest(in.dc, false, func(n *node) {
 		if in.rng.IntN(2) == 0 { // it has only the gossip key
 			n.config["tls"] = object{"defaults": object{"ca_file": n.installCAs()}, "https": n.config["tls"].(object)["defaults"]}
 			delete(n.config["tls"].(object)["https"].(object), "verify_outgoing")
@@ -118,7 +118,7 @@ func startStranger(in *incident) {
 // over HTTP, the file keeps the old one, which must not come back with a reload or a restart.
 func rotateTokens(in *incident) {
 	purpose, kind, nodes := "dns", "dns", in.nodes
-	if n := in.anyOf(in.nodes); in.DefaultToken && (in.rng.IntN(2) == 0 || in.seed%2 == 0) {
+	if n := in.pickRunning(in.nodes); in.DefaultToken && (in.rng.IntN(2) == 0 || in.seed%2 == 0) {
 		purpose, kind = "default", "default"
 	} else if !n.server {
 		purpose, kind, nodes = n.name, "agent", []*node{n}
@@ -151,13 +151,13 @@ func rotateTokens(in *incident) {
 	in.within(time.Minute, func() { in.at(n).get("acl/explain?as="+kind).has("AccessorID", accessorOf(next)) })
 	if kind == "default" { // the service has no token of its own, so it follows the agent's
 		in.at(n).put("agent/check/warn/service:"+service, nil)
-		in.within(fullSync, func() { in.at(n).get("health/checks/"+service).has("*.Status", "warning") })
+		in.within(fullSyncTimeout, func() { in.at(n).get("health/checks/"+service).has("*.Status", "warning") })
 	}
 }
 
 // rotateCertificates moves all agents to a new CA with three rounds of reloads.
 func rotateCertificates(in *incident) {
-	everywhere := func(install func(*node)) {
+	installOnAll := func(install func(*node)) {
 		for _, n := range shuffled(in.rng, in.nodes) {
 			install(n)
 			in.reload(n)
@@ -165,28 +165,28 @@ func rotateCertificates(in *incident) {
 	}
 	oldCert := in.userCert
 	in.addCA()
-	everywhere(func(n *node) { n.installCAs() })
-	everywhere((*node).installCertificates)
+	installOnAll(func(n *node) { n.installCAs() })
+	installOnAll((*node).installCertificates)
 	in.pkiMu.Lock()
 	in.cas = in.cas[len(in.cas)-1:]
-	in.userCert = issue(in.cas[0], "user")
+	in.userCert = issueCert(in.cas[0], "user")
 	in.pkiMu.Unlock()
-	everywhere(func(n *node) { n.installCAs() })
-	in.sleep(closeBound) // until the connections with old certificates are closed
+	installOnAll(func(n *node) { n.installCAs() })
+	in.sleep(closeTimeout) // until the connections with old certificates are closed
 
-	n := in.anyOf(in.nodes)
-	with := func(cert *tls.Certificate) *tls.Config {
+	n := in.pickRunning(in.nodes)
+	tlsConfigFor := func(cert *tls.Certificate) *tls.Config {
 		return &tls.Config{
 			RootCAs:              pki.Pool(in.cas[0].Leaf),
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil },
 		}
 	}
-	if err := in.tryHTTPS(n, with(in.userCert)); err != nil {
+	if err := in.tryHTTPS(n, tlsConfigFor(in.userCert)); err != nil {
 		in.failf("HTTPS at %s with the new CA: %v", n, err)
 	}
 	for _, cert := range []*tls.Certificate{oldCert, {}} {
-		if in.tryHTTPS(n, with(cert)) == nil {
-			in.checks(revoked).failf("%s serves a user without a certificate from the new CA", n)
+		if in.tryHTTPS(n, tlsConfigFor(cert)) == nil {
+			in.asserting(revoked).failf("%s serves a user without a certificate from the new CA", n)
 		}
 	}
 }

@@ -40,21 +40,21 @@ type violation struct {
 // A run is one seed's execution: its timeline, and the first violation.
 type run struct {
 	layout
-	seed  uint64
-	dir   string // for the agents' files
-	began time.Time
-	logs  io.Writer // receives the agents' logs; may be nil
+	seed      uint64
+	dir       string // for the agents' files
+	startTime time.Time
+	logs      io.Writer // receives the agents' logs; may be nil
 
 	ctx   context.Context // ends with the run, or at the first violation
 	abort context.CancelFunc
 
-	mu        sync.Mutex
-	schedule  []string  // what the operator has done
-	injected  []string  // the names of the faults so far
-	calmSince time.Time // when the cluster last became healthy; zero during a fault
-	rewinds   int       // odd while a restore or a recovery may discard writes
-	facts     []*fact
-	failure   *failure
+	mu             sync.Mutex
+	schedule       []string  // what the operator has done
+	injected       []string  // the names of the faults so far
+	stableSince    time.Time // when the cluster last became healthy; zero during a fault
+	rollbacks      int       // odd while a restore or a recovery may discard writes
+	postconditions []*postcondition
+	failure        *failure
 }
 
 // A failure is a violation with the requests that led to it.
@@ -65,15 +65,15 @@ type failure struct {
 	known *knownFailure
 }
 
-func (r *run) now() time.Duration { return time.Since(r.began) }
+func (r *run) now() time.Duration { return time.Since(r.startTime) }
 
-func (r *run) stamp(format string, args ...any) string {
+func (r *run) formatLine(format string, args ...any) string {
 	return fmt.Sprintf("%8.3fs  ", r.now().Seconds()) + fmt.Sprintf(format, args...)
 }
 
 // note adds a line to the fault schedule.
 func (r *run) note(format string, args ...any) {
-	line := r.stamp(format, args...)
+	line := r.formatLine(format, args...)
 	r.locked(func() {
 		if r.ctx.Err() == nil {
 			r.schedule = append(r.schedule, line)
@@ -96,33 +96,33 @@ func (r *run) report(v violation, trace []string) {
 		if r.ctx.Err() != nil {
 			return
 		}
-		f := &failure{v, r.now(), trace, r.known(v)}
+		f := &failure{v, r.now(), trace, r.matchKnownFailure(v)}
 		if r.failure = f; f.known == nil || !f.known.transient {
 			r.abort()
 		}
 	})
 }
 
-// calmFrom reports whether the cluster has been healthy and free of faults ever since t.
-func (r *run) calmFrom(t time.Time) (calm bool) {
-	r.locked(func() { calm = !r.calmSince.IsZero() && !r.calmSince.After(t) })
-	return calm
+// stableFrom reports whether the cluster has been healthy and free of faults ever since t.
+func (r *run) stableFrom(t time.Time) (stable bool) {
+	r.locked(func() { stable = !r.stableSince.IsZero() && !r.stableSince.After(t) })
+	return stable
 }
 
 // hasInjected reports whether the run has had the fault with this name so far.
-func (r *run) hasInjected(fault string) (had bool) {
-	r.locked(func() { had = slices.Contains(r.injected, fault) })
-	return had
+func (r *run) hasInjected(fault string) (found bool) {
+	r.locked(func() { found = slices.Contains(r.injected, fault) })
+	return found
 }
 
-// disturb marks the beginning of a fault.
-func (r *run) disturb() { r.locked(func() { r.calmSince = time.Time{} }) }
+// markUnstable marks the beginning of a fault.
+func (r *run) markUnstable() { r.locked(func() { r.stableSince = time.Time{} }) }
 
-// rewind runs f, which may legitimately discard recent writes. The stories that overlap
+// allowRollback runs f, which may legitimately discard recent writes. The stories that overlap
 // it are not judged, but the facts from before it must survive.
-func (r *run) rewind(f func()) {
-	r.locked(func() { r.rewinds++ })
-	defer r.locked(func() { r.rewinds++ })
+func (r *run) allowRollback(f func()) {
+	r.locked(func() { r.rollbacks++ })
+	defer r.locked(func() { r.rollbacks++ })
 	f()
 }
 
@@ -148,11 +148,11 @@ type logWriter struct {
 }
 
 func (w logWriter) Write(b []byte) (int, error) {
-	return io.WriteString(w.logs, w.stamp("    %s %s", w.name, b))
+	return io.WriteString(w.logs, w.formatLine("    %s %s", w.name, b))
 }
 
-// explain describes the run's failure for a person who has to repeat it.
-func (r *run) explain() string {
+// failureReport describes the run's failure for a person who has to repeat it.
+func (r *run) failureReport() string {
 	f := r.failure
 	return fmt.Sprintf("seed %d violates %q at %.3fs:\n%s\n\ncluster: %+v\n\nfault schedule:\n%s\n\nthe user's last requests:\n%s\n\n"+
 		"to repeat it, with the agents' logs (goroutine order may differ, so use -count if it passes):\n"+

@@ -9,26 +9,26 @@ import (
 	"github.com/miekg/dns"
 )
 
-// fullSync bounds the time until an agent has compared its state with the catalog.
-const fullSync = 150 * time.Second
+// fullSyncTimeout bounds the time until an agent has compared its state with the catalog.
+const fullSyncTimeout = 150 * time.Second
 
-// owner returns the user at one agent, which will own the story's services.
-func (u *user) owner() *user {
-	v := u.at(u.anyOf(u.dc.nodes))
-	u.unlessWiped(v.via)
+// pinToAgent returns the user at one agent, which will own the story's services.
+func (u *user) pinToAgent() *user {
+	v := u.at(u.pickRunning(u.dc.nodes))
+	u.abandonOnWipe(v.via)
 	return v
 }
 
 // agentService registers, changes and removes services. All of that survives restarts.
 func agentService(u *user) {
-	agent, s := u.owner(), u.name("web")
+	agent, s := u.pinToAgent(), u.uniqueName("web")
 	agent.put("agent/service/register", object{"ID": s + "1", "Name": s, "Port": 1, "Tags": []string{"old"}})
 	agent.put("agent/service/register", object{"ID": s + "2", "Name": s, "Port": 2, "Check": object{"TTL": "1h", "Status": "passing"}})
-	u.eventually(syncTime, func() { u.get("health/service/"+s).has("*.Service.Port", 1, 2).has("0.Node.Node", agent.via.name) })
+	u.eventually(syncTimeout, func() { u.get("health/service/"+s).has("*.Service.Port", 1, 2).has("0.Node.Node", agent.via.name) })
 
 	hash := agent.get("agent/service/"+s+"1").has("Tags.*", "old").field("ContentHash")
 	u.concurrently(2, func(u *user, i int) {
-		if u = u.at(agent.via).hurried(); i == 0 {
+		if u = u.at(agent.via).withoutDelay(); i == 0 {
 			u.do("GET", "agent/service/"+s+"1?wait=30s&hash="+hash, nil).ok()
 			return
 		}
@@ -40,130 +40,130 @@ func agentService(u *user) {
 		return // the second registration has failed
 	}
 	agent.put("agent/service/deregister/"+s+"2", nil)
-	agent.do("PUT", "agent/service/deregister/"+s+"2", nil).code(404)
+	agent.do("PUT", "agent/service/deregister/"+s+"2", nil).wantStatus(404)
 	verify := func(u *user) {
 		u.at(agent.via).get("agent/services?filter=Service==`"+s+"`").has("*.Port", 3).has("*.Meta.k", "v").has("*.Tags.*", "new")
-		u.at(agent.via).get("agent/checks?filter=ServiceName==`" + s + "`").is("{}")
-		u.eventually(syncTime, func() {
+		u.at(agent.via).get("agent/checks?filter=ServiceName==`" + s + "`").wantBody("{}")
+		u.eventually(syncTimeout, func() {
 			u.get("catalog/service/"+s).has("*.ServiceTags.*", "new").has("*.ServiceWeights.Passing", 4).has("*.ServiceMeta.k", "v")
-			u.dig("new."+s+".service", dns.TypeA).is("192.0.2.3")
+			u.dig("new."+s+".service", dns.TypeA).wantBody("192.0.2.3")
 		})
 	}
 	verify(u)
-	u.checks(durable).remember(agent.via, verify)
+	u.asserting(durable).addPostcondition(agent.via, verify)
 }
 
 // serviceChecks changes the checks of a service, and puts it into maintenance.
 func serviceChecks(u *user) {
-	agent, s := u.owner(), u.name("api")
-	checks := func(u *user, want ...any) {
-		u.eventually(syncTime, func() { u.get("health/checks/"+s).has("*.CheckID", want...) })
+	agent, s := u.pinToAgent(), u.uniqueName("api")
+	expectChecks := func(u *user, want ...any) {
+		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).has("*.CheckID", want...) })
 	}
 	ttl := func(id string) object { return object{"CheckID": s + id, "TTL": "1h"} }
 	agent.put("agent/service/register", object{"Name": s, "Checks": []object{ttl("a"), ttl("b")}})
 	agent.put("agent/check/register", object{"ID": s + "c", "Name": "c", "ServiceID": s, "TTL": "1h"})
-	agent.do("PUT", "agent/check/register", object{"Name": s + "orphan", "ServiceID": "absent", "TTL": "1h"}).code(404)
-	checks(u, s+"a", s+"b", s+"c")
+	agent.do("PUT", "agent/check/register", object{"Name": s + "orphan", "ServiceID": "absent", "TTL": "1h"}).wantStatus(404)
+	expectChecks(u, s+"a", s+"b", s+"c")
 	agent.put("agent/check/deregister/"+s+"a", nil)
 	agent.put("agent/service/register", object{"Name": s, "Checks": []object{ttl("d")}})
-	checks(u, s+"b", s+"c", s+"d")
+	expectChecks(u, s+"b", s+"c", s+"d")
 	agent.put("agent/service/register?replace-existing-checks", object{"Name": s, "Checks": []object{ttl("e")}})
-	checks(u, s+"e")
+	expectChecks(u, s+"e")
 
-	maintained := u.rng.IntN(2) == 0
+	inMaintenance := u.rng.IntN(2) == 0
 	agent.put("agent/service/maintenance/"+s+"?enable=true", nil)
-	checks(u, "_service_maintenance:"+s, s+"e")
+	expectChecks(u, "_service_maintenance:"+s, s+"e")
 	want := []any{"_service_maintenance:" + s, s + "e"}
-	if !maintained {
+	if !inMaintenance {
 		agent.put("agent/service/maintenance/"+s+"?enable=false", nil)
 		want = want[1:]
 	}
-	u.checks(durable).remember(agent.via, func(u *user) {
+	u.asserting(durable).addPostcondition(agent.via, func(u *user) {
 		u.at(agent.via).get("agent/checks?filter=ServiceName==`"+s+"`").has("@", want...)
-		checks(u, want...)
+		expectChecks(u, want...)
 	})
 }
 
 // expiringCheck reports to a TTL check, and then stops doing so.
 func expiringCheck(u *user) {
 	const ttl = 20 * time.Second
-	agent, s, began := u.owner(), u.name("job"), time.Now().Add(-syncTime/4)
+	agent, s, start := u.pinToAgent(), u.uniqueName("job"), time.Now().Add(-syncTimeout/4)
 	agent.put("agent/service/register", object{"Name": s, "Check": object{"TTL": ttl.String()}})
 	agent.put("agent/service/register", object{"Name": s + "alias", "Check": object{"AliasService": s}})
-	agent.get("agent/health/service/name/" + s).code(503)
+	agent.get("agent/health/service/name/" + s).wantStatus(503)
 	var reported *response
 	for _, report := range shuffled(u.rng, [][2]string{{"warn", "warning"}, {"fail", "critical"}, {"update", "warning"}})[:2:2] {
 		reported = agent.put("agent/check/"+report[0]+"/service:"+s+"?note=said", object{"Status": report[1], "Output": "said"})
-		u.eventually(syncTime, func() {
-			if r := u.get("health/checks/" + s); r.back.Before(reported.call.Add(ttl)) {
+		u.eventually(syncTimeout, func() {
+			if r := u.get("health/checks/" + s); r.received.Before(reported.sent.Add(ttl)) {
 				r.has("*.Status", report[1])
 			}
 		})
 	}
 	starts := agent.via.starts.Load()
-	agent.hurried().put("agent/check/fail/service:"+s, nil) // its write is in flight during the next change
-	reported = agent.hurried().put("agent/check/pass/service:"+s+"?note=fine", nil)
-	u.eventually(propagation, func() {
-		if r := u.get("health/checks/" + s); r.back.Before(reported.call.Add(ttl)) && u.calmFrom(began) {
+	agent.withoutDelay().put("agent/check/fail/service:"+s, nil) // its write is in flight during the next change
+	reported = agent.withoutDelay().put("agent/check/pass/service:"+s+"?note=fine", nil)
+	u.eventually(propagationTimeout, func() {
+		if r := u.get("health/checks/" + s); r.received.Before(reported.sent.Add(ttl)) && u.stableFrom(start) {
 			r.has("*.Status", "passing")
 		}
 	})
 	u.sleep(between(u.rng, 2*time.Second, ttl-2*time.Second))
-	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); r.back.Before(reported.call.Add(ttl)) && agent.via.starts.Load() == starts {
+	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); r.received.Before(reported.sent.Add(ttl)) && agent.via.starts.Load() == starts {
 		r.has("*.Status", "passing", "passing").has("0.Output", "fine")
 	}
-	u.sleep(time.Until(reported.back.Add(ttl + time.Second)))
+	u.sleep(time.Until(reported.received.Add(ttl + time.Second)))
 	if r := agent.get("agent/checks?filter=ServiceName+matches+`" + s + "`"); agent.via.starts.Load() == starts {
 		r.has("*.Status", "critical", "critical")
 	}
-	u.eventually(ttl+syncTime, func() { u.dig(s+".service", dns.TypeA).code(404) })
+	u.eventually(ttl+syncTimeout, func() { u.dig(s+".service", dns.TypeA).wantStatus(404) })
 }
 
 // probedService has an agent probe a web server and a TCP port.
 func probedService(u *user) {
-	agent, s := u.owner(), u.name("probed")
+	agent, s := u.pinToAgent(), u.uniqueName("probed")
 	url := u.app.serve(s, http.StatusOK, "")
-	statuses := func(want ...any) {
-		u.eventually(syncTime, func() { u.get("health/checks/"+s).has("*.Status", want...) })
+	expectStatuses := func(want ...any) {
+		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).has("*.Status", want...) })
 	}
 	agent.put("agent/service/register", object{"Name": s, "Checks": []object{
 		{"HTTP": url, "Interval": "2s", "FailuresBeforeCritical": 3},
 		{"TCP": fmt.Sprint(u.app.addr, ":80"), "Interval": "20s"},
 		{"TCP": fmt.Sprint(u.app.addr, ":81"), "Interval": "20s", "Status": "passing"},
 	}})
-	statuses("passing", "passing", "critical")
-	starts, broken := agent.via.starts.Load(), time.Now()
+	expectStatuses("passing", "passing", "critical")
+	starts, brokenAt := agent.via.starts.Load(), time.Now()
 	u.app.serve(s, pick(u.rng, 500, 404, 304), "")
 	u.sleep(3 * time.Second)
-	if r := agent.get("agent/checks?filter=ServiceName==`" + s + "`"); u.calmFrom(broken.Add(-5*time.Second)) && agent.via.starts.Load() == starts && time.Since(broken) < 4*time.Second {
+	if r := agent.get("agent/checks?filter=ServiceName==`" + s + "`"); u.stableFrom(brokenAt.Add(-5*time.Second)) && agent.via.starts.Load() == starts && time.Since(brokenAt) < 4*time.Second {
 		r.has("0.Status", "passing") // at most two probes have failed
 	}
-	statuses("critical", "passing", "critical")
+	expectStatuses("critical", "passing", "critical")
 	u.app.serve(s, http.StatusOK, "")
-	statuses("passing", "passing", "critical")
+	expectStatuses("passing", "passing", "critical")
 
 	// The new definition replaces the old probe.
 	url = pick(u.rng, "http", "https") + strings.TrimPrefix(u.app.serve(s+"/new", http.StatusTooManyRequests, ""), "http")
 	agent.put("agent/service/register?replace-existing-checks", object{"Name": s, "Checks": []object{
 		{"CheckID": "service:" + s + ":1", "HTTP": url, "TLSSkipVerify": true, "Interval": "10s"},
 	}})
-	agent.do("PUT", "agent/check/pass/service:"+s+":1", nil).code(400)
-	statuses("warning")
-	u.checks(durable).remember(agent.via, func(u *user) {
-		u.eventually(syncTime, func() { u.get("health/checks/"+s).has("*.Status", "warning") })
+	agent.do("PUT", "agent/check/pass/service:"+s+":1", nil).wantStatus(400)
+	expectStatuses("warning")
+	u.asserting(durable).addPostcondition(agent.via, func(u *user) {
+		u.eventually(syncTimeout, func() { u.get("health/checks/"+s).has("*.Status", "warning") })
 	})
 }
 
 // antiEntropy changes an agent's entries in the catalog behind its back.
 func antiEntropy(u *user) {
-	agent, s := u.owner(), u.name("owned")
+	agent, s := u.pinToAgent(), u.uniqueName("owned")
 	node := agent.via.name
-	u.unlessRestarted(agent.via) // it would adopt the statuses in the catalog
+	u.abandonOnRestart(agent.via) // it would adopt the statuses in the catalog
 	for _, id := range []string{"changed", "removed", "tagged"} {
 		agent.put("agent/service/register", object{"ID": s + id, "Name": s, "Port": 1, "Tags": []string{"own"},
 			"EnableTagOverride": id == "tagged", "Check": object{"TTL": "1h"}})
 	}
-	u.eventually(syncTime, func() { u.get("health/checks/"+s).has("#", 3) })
+	u.eventually(syncTimeout, func() { u.get("health/checks/"+s).has("#", 3) })
 	overwrite := func(service object) {
 		service["Service"] = s
 		u.put("catalog/register", object{"Node": node, "SkipNodeUpdate": true, "Service": service})
@@ -173,47 +173,47 @@ func antiEntropy(u *user) {
 	u.put("catalog/register", object{"Node": node, "SkipNodeUpdate": true, "Checks": []object{
 		{"CheckID": "service:" + s + "tagged", "ServiceID": s + "tagged", "Status": "passing"}, {"CheckID": s, "ServiceID": s + "tagged"}}})
 	u.put("catalog/deregister", object{"Node": node, "ServiceID": s + "removed"})
-	began := time.Now()
+	start := time.Now()
 	overwrite(object{"ID": s + "tagged", "Port": 1, "Tags": []string{"external"}, "EnableTagOverride": true})
-	u.eventually(fullSync, func() {
+	u.eventually(fullSyncTimeout, func() {
 		r := u.get("catalog/service/"+s).has("*.ServiceID", s+"changed", s+"removed", s+"tagged").has("*.ServicePort", 1, 1, 1)
 		r.has("0.ServiceTags.*", "own")
 		u.get("health/checks/"+s).has("*.Status", "critical", "critical", "critical")
 	})
-	if u.calmFrom(began) {
+	if u.stableFrom(start) {
 		u.get("catalog/service/"+s).has("2.ServiceTags.*", "external")
 	}
 }
 
 // criticalService checks that an agent removes a service that stays critical, and only that.
 func criticalService(u *user) {
-	agent, s := u.owner(), u.name("dying")
-	began := time.Now()
+	agent, s := u.pinToAgent(), u.uniqueName("dying")
+	start := time.Now()
 	for _, id := range []string{"dead", "revived"} {
 		agent.put("agent/service/register", object{"ID": s + id, "Name": s, "Check": object{"TTL": "1h", "DeregisterCriticalServiceAfter": "1m"}})
 	}
-	u.sleep(time.Until(began.Add(40 * time.Second)))
-	if r := agent.get("agent/services?filter=Service==`" + s + "`"); r.back.Before(began.Add(time.Minute)) {
+	u.sleep(time.Until(start.Add(40 * time.Second)))
+	if r := agent.get("agent/services?filter=Service==`" + s + "`"); r.received.Before(start.Add(time.Minute)) {
 		r.has("#", 2)
 	}
 	if agent.send("PUT", "agent/check/"+pick(u.rng, "pass", "warn")+"/service:"+s+"revived", nil).status != 200 {
 		return
 	}
-	u.unlessRestarted(agent.via)
-	u.sleep(time.Until(began.Add(65 * time.Second)))
-	u.eventually(time.Minute+syncTime, func() { u.get("catalog/service/"+s).has("*.ServiceID", s+"revived") })
-	u.checks(durable).remember(agent.via, func(u *user) { u.at(agent.via).get("agent/service/" + s + "dead").code(404) })
+	u.abandonOnRestart(agent.via)
+	u.sleep(time.Until(start.Add(65 * time.Second)))
+	u.eventually(time.Minute+syncTimeout, func() { u.get("catalog/service/"+s).has("*.ServiceID", s+"revived") })
+	u.asserting(durable).addPostcondition(agent.via, func(u *user) { u.at(agent.via).get("agent/service/" + s + "dead").wantStatus(404) })
 }
 
 // aggregateHealth asks an agent for the worst status of a service's instances.
 func aggregateHealth(u *user) {
-	agent, s := u.owner().hurried(), u.name("balanced")
-	u.unlessRestarted(agent.via)
-	u.valid = append(u.valid, func() bool { return !u.hasInjected("put a node into maintenance") })
+	agent, s := u.pinToAgent().withoutDelay(), u.uniqueName("balanced")
+	u.abandonOnRestart(agent.via)
+	u.preconditions = append(u.preconditions, func() bool { return !u.hasInjected("put a node into maintenance") })
 	for i, status := range shuffled(u.rng, []string{"passing", "warning", "passing"}) {
 		agent.put("agent/service/register", object{"ID": fmt.Sprint(s, i), "Name": s, "Check": object{"TTL": "1h", "Status": status}})
 	}
-	agent.get("agent/health/service/name/" + s).code(429)
+	agent.get("agent/health/service/name/" + s).wantStatus(429)
 	agent.put("agent/check/pass/service:"+s+"0", nil)
 	agent.get("agent/health/service/id/"+s+"0").has("AggregatedStatus", "passing").has("Service.ID", s+"0")
 }
@@ -221,8 +221,8 @@ func aggregateHealth(u *user) {
 // flappingCheck changes a check's status while its writes may fail, and lets a probe fail
 // every other time, which must never add up to its threshold.
 func flappingCheck(u *user) {
-	agent, s := u.owner().hurried(), u.name("flapping")
-	u.unlessRestarted(agent.via)
+	agent, s := u.pinToAgent().withoutDelay(), u.uniqueName("flapping")
+	u.abandonOnRestart(agent.via)
 	agent.put("agent/service/register", object{"Name": s, "Checks": []object{
 		{"TTL": "1h"}, {"HTTP": u.app.serve(s, http.StatusOK, ""), "Interval": "1s", "Status": "passing", "FailuresBeforeCritical": 3},
 	}})
@@ -230,20 +230,20 @@ func flappingCheck(u *user) {
 		u.app.serve(s, []int{http.StatusOK, http.StatusInternalServerError}[i%2], "")
 		agent.put("agent/check/update/service:"+s+":1", object{"Status": []string{"passing", "warning"}[i%2]})
 		u.sleep(1200 * time.Millisecond)
-		if r := agent.send("GET", "agent/checks?filter=ServiceName==`"+s+"`", nil); r.status == 200 && u.calmFrom(r.call.Add(-5*time.Second)) {
+		if r := agent.send("GET", "agent/checks?filter=ServiceName==`"+s+"`", nil); r.status == 200 && u.stableFrom(r.sent.Add(-5*time.Second)) {
 			r.has("1.Status", "passing")
 		}
 	}
 	agent.put("agent/check/deregister/service:"+s+":2", nil)
-	u.eventually(fullSync, func() { u.get("health/checks/"+s).has("*.Status", "passing") })
+	u.eventually(fullSyncTimeout, func() { u.get("health/checks/"+s).has("*.Status", "passing") })
 }
 
 // remoteAlias follows a service on another node, including that node's own checks.
 func remoteAlias(u *user) {
-	agent, s := u.owner(), u.name("followed")
+	agent, s := u.pinToAgent(), u.uniqueName("followed")
 	register := func(status string) {
 		u.put("catalog/register", object{"Node": s, "Address": "192.0.2.12", "Service": object{"Service": s}, "Check": object{"CheckID": "node", "Status": status}})
-		u.eventually(syncTime, func() { agent.get("agent/checks?filter=ServiceName==`"+s+"-alias`").has("*.Status", status) })
+		u.eventually(syncTimeout, func() { agent.get("agent/checks?filter=ServiceName==`"+s+"-alias`").has("*.Status", status) })
 	}
 	agent.put("agent/service/register", object{"Name": s + "-alias", "Check": object{"AliasNode": s, "AliasService": s}})
 	register("passing")

@@ -15,49 +15,49 @@ import (
 // revocationSlack is the time for requests in flight, on top of acl.token_ttl.
 const revocationSlack = 2 * time.Second
 
-// readEverything is the rules of a token that the checks below try.
-const readEverything = `key_prefix "" { policy = "read" } node_prefix "" { policy = "read" }
+// readAllRules is the rules of a token that the checks below try.
+const readAllRules = `key_prefix "" { policy = "read" } node_prefix "" { policy = "read" }
 	service_prefix "" { policy = "read" } agent_prefix "" { policy = "read" }`
 
-// uses are the ways in which agents check a token: at the leader, at any server, in the
+// tokenProbes are the ways in which agents check a token: at the leader, at any server, in the
 // agent itself, and in its cache. Each response has the text only if the token counts.
-var uses = []struct{ path, shows string }{
+var tokenProbes = []struct{ path, wantText string }{
 	{"kv/" + baselineKey, "Value"},
 	{"kv/" + baselineKey + "?stale", "Value"},
 	{"agent/members", "Name"},
 	{"catalog/service/baseline?cached", "Node"},
 }
 
-// works reports whether a token grants one of the uses at the user's agent.
-func (u *user) works(use int) (*response, bool) {
-	r := u.send("GET", uses[use].path, nil)
-	return r, r.status == 200 && strings.Contains(r.body, uses[use].shows)
+// probeToken reports whether a token grants one of the uses at the user's agent.
+func (u *user) probeToken(probe int) (*response, bool) {
+	r := u.send("GET", tokenProbes[probe].path, nil)
+	return r, r.status == 200 && strings.Contains(r.body, tokenProbes[probe].wantText)
 }
 
-// mustNotWork checks that a token, which lost its permissions at the given time, is
+// expectRevoked checks that a token, which lost its permissions at the given time, is
 // rejected by the user's agent as documented in manual/access.md.
-func (u *user) mustNotWork(since time.Time) {
-	for use := range uses {
-		r, works := u.works(use)
-		immediate := use == 0 && u.dc == u.dcs[0]
-		overdue := r.call.Sub(since) > tokenTTL+revocationSlack
-		bounded := u.DownPolicy == "deny" || u.calmFrom(r.call.Add(-tokenTTL-revocationSlack))
-		if works && !immediate && overdue && bounded && u.DownPolicy == "async-cache" { // the first use only triggers the refresh
+func (u *user) expectRevoked(revokedAt time.Time) {
+	for probe := range tokenProbes {
+		r, accepted := u.probeToken(probe)
+		immediate := probe == 0 && u.dc == u.dcs[0]
+		overdue := r.sent.Sub(revokedAt) > tokenTTL+revocationSlack
+		limitApplies := u.DownPolicy == "deny" || u.stableFrom(r.sent.Add(-tokenTTL-revocationSlack))
+		if accepted && !immediate && overdue && limitApplies && u.DownPolicy == "async-cache" { // the first use only triggers the refresh
 			u.sleep(time.Second)
-			r, works = u.works(use)
-			bounded = u.calmFrom(r.call.Add(-tokenTTL - revocationSlack))
+			r, accepted = u.probeToken(probe)
+			limitApplies = u.stableFrom(r.sent.Add(-tokenTTL - revocationSlack))
 		}
-		if works && (immediate || overdue && bounded) {
-			u.checks(revoked).failf("%v; the token was revoked %v earlier", r, r.call.Sub(since))
+		if accepted && (immediate || overdue && limitApplies) {
+			u.asserting(revoked).failf("%v; the token was revoked %v earlier", r, r.sent.Sub(revokedAt))
 		}
 	}
 }
 
 // revocation takes a token's permissions away after agents have cached it.
 func revocation(u *user) {
-	u = u.in(u.dcs[0]).locally().hurried()
-	name := u.name("revoked")
-	policy := u.policy(name, readEverything)
+	u = u.in(u.dcs[0]).locally().withoutDelay()
+	name := u.uniqueName("revoked")
+	policy := u.createPolicy(name, readAllRules)
 	role := u.put("acl/role", object{"Name": name, "Policies": policy}).field("ID")
 	token := u.put("acl/token", object{"Roles": []object{{"ID": role}}})
 	secret, accessor := token.field("SecretID"), token.field("AccessorID")
@@ -67,9 +67,9 @@ func revocation(u *user) {
 	}
 	u.sleep(2 * time.Second)
 	atEach(u, func(u *user) {
-		for use := range uses {
-			if r, works := u.works(use); !works && u.calmFrom(token.call) {
-				u.checks(authorized).failf("%v; the token allows it", r)
+		for probe := range tokenProbes {
+			if r, accepted := u.probeToken(probe); !accepted && u.stableFrom(token.sent) {
+				u.asserting(authorized).failf("%v; the token allows it", r)
 			}
 		}
 	})
@@ -83,22 +83,22 @@ func revocation(u *user) {
 		func() { u.delete(fmt.Sprint("acl/policy/", policy[0]["ID"])) },
 		func() { u.put(fmt.Sprint("acl/policy/", policy[0]["ID"]), object{"Name": name}) },
 	)()
-	since := time.Now()
+	revokedAt := time.Now()
 	atEach(u, func(u *user) {
 		for range 2 {
-			u.mustNotWork(since)
+			u.expectRevoked(revokedAt)
 			u.sleep(tokenTTL/2 + revocationSlack)
 		}
-		u.mustNotWork(since)
+		u.expectRevoked(revokedAt)
 	})
-	u.remember(nil, func(u *user) { u.at(u.anyOf(u.nodes)).as(secret).mustNotWork(since) })
+	u.addPostcondition(nil, func(u *user) { u.at(u.pickRunning(u.nodes)).as(secret).expectRevoked(revokedAt) })
 }
 
 // revokeWatcher deletes a token while a blocking query waits with it. The query must not
 // see what is written once the bound has passed.
 func revokeWatcher(u *user) {
-	u = u.in(u.dcs[0]).locally().hurried().checks(revoked)
-	s, secret := u.name("watched"), u.grant(readEverything)
+	u = u.in(u.dcs[0]).locally().withoutDelay().asserting(revoked)
+	s, secret := u.uniqueName("watched"), u.createToken(readAllRules)
 	write := func(value string) {
 		u.put("kv/"+s, value)
 		u.put("catalog/register", object{"Node": s, "Address": "192.0.2.8", "Service": object{"Service": s, "Tags": []string{value}}})
@@ -115,46 +115,46 @@ func revokeWatcher(u *user) {
 			return
 		}
 		r := v.as(secret).send("GET", fmt.Sprint(path, "&wait=20s&index=", before.index()), nil)
-		if strings.Contains(r.body, "secret") && r.status == 200 && (u.DownPolicy == "deny" || u.calmFrom(before.call) && u.DownPolicy != "async-cache") {
+		if strings.Contains(r.body, "secret") && r.status == 200 && (u.DownPolicy == "deny" || u.stableFrom(before.sent) && u.DownPolicy != "async-cache") {
 			v.failf("%v; the token was deleted before that was written", r)
 		}
 	})
 }
 
 func tokenLifecycle(u *user) {
-	u = u.in(u.dcs[0]).locally().checks(authorized)
-	name := u.name("lifecycle")
-	policy := u.policy(name, rule("key:"+name+":write"))
+	u = u.in(u.dcs[0]).locally().asserting(authorized)
+	name := u.uniqueName("lifecycle")
+	policy := u.createPolicy(name, rule("key:"+name+":write"))
 	token := u.put("acl/token", object{"Policies": policy, "ServiceIdentities": []object{{"ServiceName": name}}})
 	secret, accessor := token.field("SecretID"), token.field("AccessorID")
 	u.as(secret).get("acl/token/self").has("AccessorID", accessor)
 	u.as(secret).put("kv/"+name, "")
-	u.as("").get("kv/" + name).code(403)
+	u.as("").get("kv/" + name).wantStatus(403)
 	u.as("").get("kv/" + name + "?token=" + secret).ok()
-	u.as(secret).get("kv/" + name + "?token=" + accessor).code(403)
-	u.do("PUT", "acl/bootstrap", nil).code(403)
+	u.as(secret).get("kv/" + name + "?token=" + accessor).wantStatus(403)
+	u.do("PUT", "acl/bootstrap", nil).wantStatus(403)
 
 	clone := u.put("acl/token/"+accessor+"/clone", object{}).field("SecretID")
 	u.put("acl/token/"+accessor, object{"Description": "emptied"}).has("SecretID", secret)
-	u.as(secret).get("kv/" + name).code(403)
-	u.as(clone).do("POST", "acl/logout", nil).code(403)
+	u.as(secret).get("kv/" + name).wantStatus(403)
+	u.as(clone).do("POST", "acl/logout", nil).wantStatus(403)
 	u.get(fmt.Sprint("acl/tokens?policy=", policy[0]["ID"])).has("*.SecretID", clone)
 	u.as(clone).put("catalog/register", object{"Node": "baseline", "SkipNodeUpdate": true, "Service": object{"Service": name}})
-	u.checks(durable).remember(nil, func(u *user) { u.as(clone).get("kv/" + name).ok() })
+	u.asserting(durable).addPostcondition(nil, func(u *user) { u.as(clone).get("kv/" + name).ok() })
 }
 
 func tokenExpiry(u *user) {
-	u = u.in(u.dcs[0]).locally().hurried().checks(revoked)
-	token := u.put("acl/token", object{"Policies": u.policy(u.name("expiring"), readEverything), "ExpirationTTL": "1m"})
+	u = u.in(u.dcs[0]).locally().withoutDelay().asserting(revoked)
+	token := u.put("acl/token", object{"Policies": u.createPolicy(u.uniqueName("expiring"), readAllRules), "ExpirationTTL": "1m"})
 	secrets := []string{token.field("SecretID"), u.put("acl/token/"+token.field("AccessorID")+"/clone", object{}).field("SecretID")}
 	agents := shuffled(u.rng, u.nodes)[:3]
 	u.concurrently(len(agents), func(u *user, i int) {
 		u = u.at(agents[i]).as(pick(u.rng, secrets...))
-		use := u.rng.IntN(len(uses))
-		u.sleep(time.Until(token.call.Add(58 * time.Second)))
-		u.works(use) // fills the caches
-		u.sleep(time.Until(token.back.Add(time.Minute + time.Millisecond)))
-		if r, works := u.works(use); works {
+		probe := u.rng.IntN(len(tokenProbes))
+		u.sleep(time.Until(token.sent.Add(58 * time.Second)))
+		u.probeToken(probe) // fills the caches
+		u.sleep(time.Until(token.received.Add(time.Minute + time.Millisecond)))
+		if r, accepted := u.probeToken(probe); accepted {
 			u.failf("%v; the token has expired", r)
 		}
 	})
@@ -163,16 +163,16 @@ func tokenExpiry(u *user) {
 // agentTokens checks that the recovery token works without servers, but only at its agent.
 func agentTokens(u *user) {
 	nodes := shuffled(u.rng, u.dc.nodes)
-	u = u.at(nodes[0]).checks(authorized)
+	u = u.at(nodes[0]).asserting(authorized)
 	recovery := u.as("recover-" + nodes[0].name)
 	if r := recovery.send("GET", "agent/members", nil); nodes[0].hasRecoveryToken() && r.status != 0 && r.status != 200 {
 		u.failf("%v; the recovery token needs no server", r)
 	}
 	for _, r := range []*response{
 		recovery.send("GET", "kv/"+baselineKey, nil), recovery.at(nodes[1]).send("GET", "agent/self", nil),
-		recovery.send("PUT", "agent/service/register", object{"Name": u.name("intruder")}),
+		recovery.send("PUT", "agent/service/register", object{"Name": u.uniqueName("intruder")}),
 		u.as("").send("GET", "agent/self", nil), u.as(u.random.UUID()).send("GET", "agent/self", nil),
-		u.as("").send("PUT", "kv/"+u.name("anonymous"), ""), u.as(u.random.UUID()).send("GET", "kv/"+baselineKey+"?stale", nil),
+		u.as("").send("PUT", "kv/"+u.uniqueName("anonymous"), ""), u.as(u.random.UUID()).send("GET", "kv/"+baselineKey+"?stale", nil),
 	} {
 		if r.status == 200 {
 			u.failf("%v; the token does not allow that", r)
@@ -183,80 +183,80 @@ func agentTokens(u *user) {
 // privateService registers a service with its own token. The agent must use that token
 // for the catalog, also after a restart, and DNS must use a token that cannot see it.
 func privateService(u *user) {
-	agent, s := u.owner().checks(authorized), u.name("private")
-	secret := agent.grant(rule("service:" + s + ":write"))
+	agent, s := u.pinToAgent().asserting(authorized), u.uniqueName("private")
+	secret := agent.createToken(rule("service:" + s + ":write"))
 	agent.as(secret).put("agent/service/register", object{"Name": s, "Check": object{"TTL": "1h", "Status": "passing"}})
 	u.do("POST", "query", object{"Name": s, "Service": object{"Service": s}}).ok()
 	u.do("POST", "query", object{"Name": s + "-open", "Token": u.root, "Service": object{"Service": s}}).ok()
-	u.eventually(fullSync, func() { u.get("health/service/"+s+"?passing").has("#", 1) })
-	u.checks(authorized).dig(s+".service", dns.TypeA).code(404)
-	u.checks(authorized).dig(s+".query", dns.TypeA).code(404)
+	u.eventually(fullSyncTimeout, func() { u.get("health/service/"+s+"?passing").has("#", 1) })
+	u.asserting(authorized).dig(s+".service", dns.TypeA).wantStatus(404)
+	u.asserting(authorized).dig(s+".query", dns.TypeA).wantStatus(404)
 	u.put("catalog/register", object{"Node": s, "Address": "192.0.2.11", "Service": object{"Service": "on-" + s}})
 	u.sleep(time.Second)
-	u.checks(authorized).dig(pick(u.rng, "on-"+s+".service", s+".node"), dns.TypeA).code(404)
+	u.asserting(authorized).dig(pick(u.rng, "on-"+s+".service", s+".node"), dns.TypeA).wantStatus(404)
 	if r := agent.sendDNS("11.2.0.192.in-addr.arpa.", dns.TypePTR); strings.Contains(r.body, "private") {
 		agent.failf("%v; the DNS token cannot read that node", r)
 	}
-	u.eventually(propagation, func() { u.locally().dig(s+"-open.query", dns.TypeA).ok() })
-	if r := agent.as(agent.grant(`query_prefix "" { policy = "write" }`)).get("query"); strings.Contains(r.body, u.root) {
+	u.eventually(propagationTimeout, func() { u.locally().dig(s+"-open.query", dns.TypeA).ok() })
+	if r := agent.as(agent.createToken(`query_prefix "" { policy = "write" }`)).get("query"); strings.Contains(r.body, u.root) {
 		agent.failf("%v; it shows a query's token", r)
 	}
-	u.eventually(syncTime, func() { agent.as("").get("query/"+s+"-open/execute").has("Nodes.#", 1) })
-	u.remember(agent.via, func(u *user) {
+	u.eventually(syncTimeout, func() { agent.as("").get("query/"+s+"-open/execute").has("Nodes.#", 1) })
+	u.addPostcondition(agent.via, func(u *user) {
 		id := u.random.UUID()
 		u.at(agent.via).as(secret).put("agent/check/register", object{"Name": id, "ServiceID": s, "TTL": "1h", "Status": "passing"})
-		u.eventually(fullSync, func() { u.get("health/checks/"+s+"?filter=CheckID==`"+id+"`").has("#", 1) })
+		u.eventually(fullSyncTimeout, func() { u.get("health/checks/"+s+"?filter=CheckID==`"+id+"`").has("#", 1) })
 	})
 }
 
 // defaultToken makes requests without a token, for which the agent uses its default one.
 func defaultToken(u *user) {
-	agent, s := u.owner().checks(authorized), u.name("public")
+	agent, s := u.pinToAgent().asserting(authorized), u.uniqueName("public")
 	agent.as("").put("kv/"+s, "")
-	agent.as(agent.grant("")).get("kv/" + s).code(403)
+	agent.as(agent.createToken("")).get("kv/" + s).wantStatus(403)
 	agent.as("").put("agent/service/register", object{"Name": s})
-	u.eventually(fullSync, func() { u.get("catalog/service/"+s).has("#", 1) })
+	u.eventually(fullSyncTimeout, func() { u.get("catalog/service/"+s).has("#", 1) })
 }
 
 // hiddenDeletions checks that ?changes reports only deletions of keys that the token can read.
 func hiddenDeletions(u *user) {
-	p := u.name("changes") + "/"
-	secret := u.grant(rule("key_prefix:"+p+":list") + rule("key:"+p+"hidden:deny"))
+	p := u.uniqueName("changes") + "/"
+	secret := u.createToken(rule("key_prefix:"+p+":list") + rule("key:"+p+"hidden:deny"))
 	index := u.put("txn", []object{kvOp("set", p+"hidden", ""), kvOp("set", p+"shown", "")}).field("Results.0.KV.ModifyIndex")
 	u.put("txn", []object{kvOp("delete", p+"hidden", ""), kvOp("delete", p+"shown", "")})
 	if r := u.as(secret).get("kv/" + p + "?recurse&changes&wait=1s&index=" + index); strings.Contains(r.body, "hidden") {
-		u.checks(authorized).failf("%v; the token cannot read that key", r)
+		u.asserting(authorized).failf("%v; the token cannot read that key", r)
 	}
 }
 
 // tokenScope checks local tokens, and policies that are limited to one datacenter.
 func tokenScope(u *user) {
-	primary, secondary := u.in(u.dcs[0]).locally().checks(authorized), u.in(u.dcs[1]).locally().checks(authorized)
-	name, key := u.name("scoped"), "kv/"+baselineKey
-	everywhere := secondary.policy(name, readEverything) // the primary stores it
+	primary, secondary := u.in(u.dcs[0]).locally().asserting(authorized), u.in(u.dcs[1]).locally().asserting(authorized)
+	name, key := u.uniqueName("scoped"), "kv/"+baselineKey
+	everywhere := secondary.createPolicy(name, readAllRules) // the primary stores it
 	primary.get("acl/policy/name/" + name).ok()
-	limited := primary.put("acl/policy", object{"Name": name + "2", "Rules": readEverything, "Datacenters": []string{"dc2"}}).field("ID")
+	limited := primary.put("acl/policy", object{"Name": name + "2", "Rules": readAllRules, "Datacenters": []string{"dc2"}}).field("ID")
 	global := primary.put("acl/token", object{"Policies": []object{{"ID": limited}}}).field("SecretID")
 	local := primary.put("acl/token", object{"Policies": everywhere, "Local": true}).field("SecretID")
-	secondary.awaitCopy()
-	primary.as(global).get(key).code(403)
-	u.eventually(syncTime, func() { secondary.as(global).get(key).ok() })
+	secondary.awaitReplication()
+	primary.as(global).get(key).wantStatus(403)
+	u.eventually(syncTimeout, func() { secondary.as(global).get(key).ok() })
 	primary.as(local).get(key).ok()
-	secondary.as(local).get(key).code(403)
-	primary.as(local).get(key + "?dc=dc2").code(403)
+	secondary.as(local).get(key).wantStatus(403)
+	primary.as(local).get(key + "?dc=dc2").wantStatus(403)
 	if !u.CopyTokens {
 		return
 	}
-	u.eventually(syncTime, func() { secondary.get("acl/policy/name/" + name).ok() })
+	u.eventually(syncTimeout, func() { secondary.get("acl/policy/name/" + name).ok() })
 	local = secondary.put("acl/token", object{"Policies": everywhere, "Local": true}).field("SecretID")
-	primary.as(local).get(key).code(403)
-	secondary.checks(durable).remember(nil, func(u *user) { u.as(local).get(key).ok() })
+	primary.as(local).get(key).wantStatus(403)
+	secondary.asserting(durable).addPostcondition(nil, func(u *user) { u.as(local).get(key).ok() })
 }
 
 // login exchanges JWTs for tokens.
 func login(u *user) {
-	u = u.in(u.dcs[0]).locally().checks(authorized)
-	name, seed := u.name("method"), u.random.Seed()
+	u = u.in(u.dcs[0]).locally().asserting(authorized)
+	name, seed := u.uniqueName("method"), u.random.Seed()
 	key, b64 := ed25519.NewKeyFromSeed(seed[:]), base64.RawURLEncoding.EncodeToString
 	jwks := must(json.Marshal(object{"keys": []object{{"kty": "OKP", "crv": "Ed25519", "x": b64(key[32:])}}}))
 	method := func(issuer string) object {
@@ -270,7 +270,7 @@ func login(u *user) {
 	}
 	u.put("acl/auth-method", method("first"))
 	u.put("acl/binding-rule", object{"AuthMethod": name, "Selector": "value.name != root", "BindType": "service", "BindName": "${value.name}"})
-	logIn("first", "root").code(403)
+	logIn("first", "root").wantStatus(403)
 	token := logIn("first", name).has("ServiceIdentities.*.ServiceName", name).has("Local", true)
 	if token.field("ExpirationTime") == "" {
 		u.failf("%v; want an expiration time", token)
@@ -278,11 +278,11 @@ func login(u *user) {
 	u.as(token.field("SecretID")).get("catalog/service/baseline").has("#", 1)
 	u.put("acl/auth-method/"+name, method("second"))
 	for range 2 {
-		logIn("first", name).code(403)
+		logIn("first", name).wantStatus(403)
 	}
 	pick(u.rng,
 		func() { u.as(token.field("SecretID")).do("POST", "acl/logout", nil).ok() },
 		func() { u.delete("acl/auth-method/" + name) },
 	)()
-	u.checks(revoked).remember(nil, func(u *user) { u.as(token.field("SecretID")).get("acl/token/self").code(403) })
+	u.asserting(revoked).addPostcondition(nil, func(u *user) { u.as(token.field("SecretID")).get("acl/token/self").wantStatus(403) })
 }

@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// A story is what one user does: a short sequence of requests on names that nobody else
+// A workload is what one user does: a short sequence of requests on names that nobody else
 // uses, with the responses that the documentation guarantees.
 //
 // A story ends early, without a verdict, when a fault makes the outcome of one of its
 // writes unknown. A definite response that is wrong is a violation at any time. An error
 // is a violation only while the cluster is calm.
-type story struct {
-	tell  func(*user)
-	needs func(layout) bool // nil: it suits every cluster
-	slow  bool              // it takes more than a minute
+type workload struct {
+	fn       func(*user)
+	requires func(layout) bool // nil: it suits every cluster
+	slow     bool              // it takes more than a minute
 }
 
 // A user plays a story. Its assertions panic with a violation or with abandoned.
@@ -27,18 +27,18 @@ type user struct {
 	rng       *rand.Rand
 	invariant invariant // that a failed assertion violates
 
-	dc     *datacenter // that requests are about
-	via    *node       // the agent to send them to; nil: a random one each time
-	direct bool        // never go through an agent of another datacenter
-	secret string      // the token
-	header []string    // more request headers, as pairs of name and value
-	pace   time.Duration
+	dc       *datacenter // that requests are about
+	via      *node       // the agent to send them to; nil: a random one each time
+	direct   bool        // never go through an agent of another datacenter
+	secret   string      // the token
+	header   []string    // more request headers, as pairs of name and value
+	maxDelay time.Duration
 }
 
 // thread is what the users of one story share.
 type thread struct {
-	id    int
-	valid []func() bool // the story is judged only while all of these hold
+	id            int
+	preconditions []func() bool // the story is judged only while all of these hold
 
 	traceMu sync.Mutex
 	trace   []string
@@ -51,7 +51,7 @@ func (c *cluster) newUser(id int) *user {
 	rng := rand.New(rand.NewPCG(c.seed, uint64(id)))
 	u := &user{
 		cluster: c, thread: &thread{id: id}, rng: rng, invariant: documented,
-		dc: c.dcs[rng.IntN(3)/2%len(c.dcs)], pace: pick(rng, 0, 0, 100*time.Millisecond, 600*time.Millisecond),
+		dc: c.dcs[rng.IntN(3)/2%len(c.dcs)], maxDelay: pick(rng, 0, 0, 100*time.Millisecond, 600*time.Millisecond),
 	}
 	if c.acl() {
 		u.secret = c.root
@@ -59,10 +59,10 @@ func (c *cluster) newUser(id int) *user {
 	return u
 }
 
-// play runs a story, and reports its violation if it has one.
-func (u *user) play(tell func(*user)) {
-	v, _ := attempt(func() { tell(u) })
-	if v != nil && u.judged() {
+// runWorkload runs a story, and reports its violation if it has one.
+func (u *user) runWorkload(fn func(*user)) {
+	v, _ := attempt(func() { fn(u) })
+	if v != nil && u.preconditionsHold() {
 		u.traceMu.Lock()
 		defer u.traceMu.Unlock()
 		u.report(*v, slices.Clone(u.trace))
@@ -84,36 +84,36 @@ func attempt(f func()) (v *violation, finished bool) {
 	return nil, true
 }
 
-func (t *thread) judged() bool {
-	return !slices.ContainsFunc(t.valid, func(holds func() bool) bool { return !holds() })
+func (t *thread) preconditionsHold() bool {
+	return !slices.ContainsFunc(t.preconditions, func(holds func() bool) bool { return !holds() })
 }
 
-// unlessRewound voids the story if a restore or a recovery overlaps it.
-func (u *user) unlessRewound() {
+// abandonOnRollback voids the story if a restore or a recovery overlaps it.
+func (u *user) abandonOnRollback() {
 	count := func() (n int) {
-		u.locked(func() { n = u.rewinds })
+		u.locked(func() { n = u.rollbacks })
 		return n
 	}
 	before := count()
-	u.valid = append(u.valid, func() bool { return before%2 == 0 && count() == before })
+	u.preconditions = append(u.preconditions, func() bool { return before%2 == 0 && count() == before })
 }
 
-// unlessRestarted voids the story if the node's agent stops.
-func (u *user) unlessRestarted(n *node) {
+// abandonOnRestart voids the story if the node's agent stops.
+func (u *user) abandonOnRestart(n *node) {
 	p := n.process.Load()
-	u.valid = append(u.valid, func() bool { return p != nil && !p.ending.Load() })
+	u.preconditions = append(u.preconditions, func() bool { return p != nil && !p.stopping.Load() })
 }
 
-// unlessWiped voids the story if the node loses its data directory.
-func (u *user) unlessWiped(n *node) {
+// abandonOnWipe voids the story if the node loses its data directory.
+func (u *user) abandonOnWipe(n *node) {
 	before := n.wipes.Load()
-	u.valid = append(u.valid, func() bool { return n.wipes.Load() == before })
+	u.preconditions = append(u.preconditions, func() bool { return n.wipes.Load() == before })
 }
 
-// name returns a name that no other story uses.
-func (u *user) name(kind string) string { return fmt.Sprintf("%s-%d-x", kind, u.id) }
+// uniqueName returns a name that no other story uses.
+func (u *user) uniqueName(kind string) string { return fmt.Sprintf("%s-%d-x", kind, u.id) }
 
-func (u *user) change(f func(*user)) *user {
+func (u *user) copyWith(f func(*user)) *user {
 	v := *u
 	f(&v)
 	return &v
@@ -121,31 +121,33 @@ func (u *user) change(f func(*user)) *user {
 
 // These return the same user with one setting changed.
 
-func (u *user) as(secret string) *user      { return u.change(func(v *user) { v.secret = secret }) }
-func (u *user) at(n *node) *user            { return u.change(func(v *user) { v.via, v.dc = n, n.dc }) }
-func (u *user) in(dc *datacenter) *user     { return u.change(func(v *user) { v.via, v.dc = nil, dc }) }
-func (u *user) with(header ...string) *user { return u.change(func(v *user) { v.header = header }) }
-func (u *user) checks(i invariant) *user    { return u.change(func(v *user) { v.invariant = i }) }
-func (u *user) locally() *user              { return u.change(func(v *user) { v.direct = true }) }
-func (u *user) hurried() *user              { return u.change(func(v *user) { v.pace = 0 }) }
+func (u *user) as(secret string) *user  { return u.copyWith(func(v *user) { v.secret = secret }) }
+func (u *user) at(n *node) *user        { return u.copyWith(func(v *user) { v.via, v.dc = n, n.dc }) }
+func (u *user) in(dc *datacenter) *user { return u.copyWith(func(v *user) { v.via, v.dc = nil, dc }) }
+func (u *user) withHeader(header ...string) *user {
+	return u.copyWith(func(v *user) { v.header = header })
+}
+func (u *user) asserting(i invariant) *user { return u.copyWith(func(v *user) { v.invariant = i }) }
+func (u *user) locally() *user              { return u.copyWith(func(v *user) { v.direct = true }) }
+func (u *user) withoutDelay() *user         { return u.copyWith(func(v *user) { v.maxDelay = 0 }) }
 
 // fork returns a user for another goroutine.
 func (u *user) fork() *user {
-	return u.change(func(v *user) { v.rng = rand.New(rand.NewPCG(u.rng.Uint64(), 0)) })
+	return u.copyWith(func(v *user) { v.rng = rand.New(rand.NewPCG(u.rng.Uint64(), 0)) })
 }
 
 // concurrently runs n users at the same time, and waits for them.
-func (u *user) concurrently(n int, tell func(v *user, i int)) {
-	var all sync.WaitGroup
+func (u *user) concurrently(n int, fn func(v *user, i int)) {
+	var wg sync.WaitGroup
 	for i := range n {
 		v := u.fork()
-		all.Go(func() { v.play(func(v *user) { tell(v, i) }) })
+		wg.Go(func() { v.runWorkload(func(v *user) { fn(v, i) }) })
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-// anyOf returns a random node whose agent is running.
-func (u *user) anyOf(nodes []*node) *node {
+// pickRunning returns a random node whose agent is running.
+func (u *user) pickRunning(nodes []*node) *node {
 	for len(running(nodes)) == 0 {
 		u.sleep(500 * time.Millisecond)
 	}
@@ -159,7 +161,7 @@ func (u *user) failf(format string, args ...any) {
 func (u *user) tracef(format string, args ...any) {
 	u.traceMu.Lock()
 	defer u.traceMu.Unlock()
-	u.trace = append(u.trace[max(0, len(u.trace)-15):], u.stamp(format, args...))
+	u.trace = append(u.trace[max(0, len(u.trace)-15):], u.formatLine(format, args...))
 }
 
 // sleep waits in virtual time. It ends the story if that has become pointless.
@@ -172,23 +174,23 @@ func (u *user) sleep(d time.Duration) {
 		case <-u.ctx.Done():
 		}
 	}
-	if u.ctx.Err() != nil || !u.judged() {
+	if u.ctx.Err() != nil || !u.preconditionsHold() {
 		panic(abandoned{})
 	}
 }
 
 // eventually repeats f until its assertions hold. They must do so once the cluster has
 // been calm for the given time.
-func (u *user) eventually(bound time.Duration, f func()) {
-	began := time.Now()
+func (u *user) eventually(timeout time.Duration, f func()) {
+	start := time.Now()
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, 3*time.Second) {
-		since := time.Now().Add(-bound)
+		since := time.Now().Add(-timeout)
 		v, finished := attempt(f)
 		if finished {
 			return
 		}
-		if v != nil && began.Before(since) && u.calmFrom(since) {
-			v.detail = fmt.Sprintf("after %v without faults: %s", bound, v.detail)
+		if v != nil && start.Before(since) && u.stableFrom(since) {
+			v.detail = fmt.Sprintf("after %v without faults: %s", timeout, v.detail)
 			panic(*v)
 		}
 		u.sleep(wait)
@@ -196,15 +198,15 @@ func (u *user) eventually(bound time.Duration, f func()) {
 }
 
 // within repeats f until its assertions hold, which must happen in time despite any fault.
-func (u *user) within(bound time.Duration, f func()) {
-	deadline := time.Now().Add(bound)
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, bound/20, time.Second) {
+func (u *user) within(timeout time.Duration, f func()) {
+	deadline := time.Now().Add(timeout)
+	for wait := 50 * time.Millisecond; ; wait = min(2*wait, timeout/20, time.Second) {
 		v, finished := attempt(f)
 		switch late := time.Now().After(deadline); {
 		case late && v != nil:
-			u.failf("after %v: %s", bound, v.detail)
+			u.failf("after %v: %s", timeout, v.detail)
 		case late:
-			u.failf("no success within %v", bound)
+			u.failf("no success within %v", timeout)
 		case finished:
 			return
 		}
@@ -212,38 +214,38 @@ func (u *user) within(bound time.Duration, f func()) {
 	}
 }
 
-// A fact is something that a finished story has made true for the rest of the run.
-type fact struct {
+// A postcondition is something that a finished story has made true for the rest of the run.
+type postcondition struct {
 	user   *user
 	verify func(*user)
 }
 
-// remember has verify called again at random times, and at the end of the run. If the
+// addPostcondition has verify called again at random times, and at the end of the run. If the
 // fact is about one agent's local state, owner is that agent's node.
-func (u *user) remember(owner *node, verify func(*user)) {
-	if !u.judged() {
+func (u *user) addPostcondition(owner *node, verify func(*user)) {
+	if !u.preconditionsHold() {
 		return
 	}
-	v := u.fork().hurried()
+	v := u.fork().withoutDelay()
 	v.thread = &thread{id: u.id}
 	if owner != nil {
-		v.unlessWiped(owner)
+		v.abandonOnWipe(owner)
 	}
-	u.locked(func() { u.facts = append(u.facts, &fact{v, verify}) })
+	u.locked(func() { u.postconditions = append(u.postconditions, &postcondition{v, verify}) })
 }
 
 // audit verifies a fact.
-func (u *user) audit(f *fact) {
-	v := f.user.change(func(v *user) { v.rng, v.valid = u.rng, slices.Clone(v.valid) })
-	v.unlessRewound() // a datacenter that is being rebuilt is empty
-	v.play(f.verify)
+func (u *user) audit(f *postcondition) {
+	v := f.user.copyWith(func(v *user) { v.rng, v.preconditions = u.rng, slices.Clone(v.preconditions) })
+	v.abandonOnRollback() // a datacenter that is being rebuilt is empty
+	v.runWorkload(f.verify)
 }
 
 // auditSome verifies a few random facts.
 func auditSome(u *user) {
-	var facts []*fact
-	u.locked(func() { facts = shuffled(u.rng, u.facts) })
-	for _, f := range facts[:min(4, len(facts))] {
+	var candidates []*postcondition
+	u.locked(func() { candidates = shuffled(u.rng, u.postconditions) })
+	for _, f := range candidates[:min(4, len(candidates))] {
 		u.audit(f)
 	}
 }

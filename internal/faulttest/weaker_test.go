@@ -10,8 +10,8 @@ import (
 // startWeakerAgent adds a server or a client agent whose ACL settings were forgotten or
 // are weaker than the cluster's. No agent may serve a request without a token.
 func startWeakerAgent(in *incident) {
-	server := in.seed%2 == 0 && in.replicated() // the death of a second voter would stop the cluster
-	guest := in.guest(in.dc, server, func(n *node) {
+	server := in.seed%2 == 0 && in.toleratesFailure() // the death of a second voter would stop the cluster
+	guest := in.startGuest(in.dc, server, func(n *node) {
 		delete(n.config, "bootstrap_expect")
 		switch variant := in.seed / 2 % 3; {
 		case variant == 0:
@@ -22,31 +22,31 @@ func startWeakerAgent(in *incident) {
 			delete(n.config, "acl")
 		}
 	})
-	u := in.checks(authorized)
-	u.within(recoveryTime, func() {
+	u := in.asserting(authorized)
+	u.within(recoveryTimeout, func() {
 		if r := u.in(in.dc).get("agent/members"); !strings.Contains(r.body, guest.name) {
 			u.failf("%v; want %s", r, guest)
 		}
 	})
 	in.sleep(5 * time.Second)
 	for _, n := range append(running(in.dc.nodes), guest) {
-		u.at(n).expectClosed()
+		u.at(n).expectTokenRequired()
 	}
-	in.carryOn()
+	in.runWorkloads()
 	guest.kill()
 	heal := in.partition([]*node{guest}, in.nodes, 0) // it must remember what it has heard
 	guest.start()
-	u.at(guest).expectClosed()
+	u.at(guest).expectTokenRequired()
 	guest.kill()
 	heal()
-	u.within(recoveryTime, func() {
+	u.within(recoveryTimeout, func() {
 		u.in(in.dc).send("PUT", "agent/force-leave/"+guest.name+"?prune", nil)
 		u.in(in.dc).get("agent/members").has("#", len(in.dc.nodes))
 	})
 }
 
-// expectClosed checks that the user's agent gives nothing to a caller without a token.
-func (u *user) expectClosed() {
+// expectTokenRequired checks that the user's agent gives nothing to a caller without a token.
+func (u *user) expectTokenRequired() {
 	for _, request := range []string{"GET kv/" + baselineKey + "?stale", "PUT kv/open", "GET snapshot?stale", "GET operator/keyring",
 		"GET agent/self", "PUT event/fire/open", "PUT agent/maintenance?enable=false"} {
 		method, path, _ := strings.Cut(request, " ")
@@ -56,10 +56,10 @@ func (u *user) expectClosed() {
 	}
 }
 
-// forgetACLs restarts all servers without their ACL settings. The cluster opens only
+// dropACLSettings restarts all servers without their ACL settings. The cluster opens only
 // when the operator turns ACLs off explicitly, and never through an agent that has them.
-func forgetACLs(in *incident) {
-	u, client := in.checks(authorized), in.dc.nodes[len(in.dc.nodes)-1]
+func dropACLSettings(in *incident) {
+	u, client := in.asserting(authorized), in.dc.nodes[len(in.dc.nodes)-1]
 	restart := func(change func(object)) {
 		in.powerOff(in.dc.nodes...)
 		for _, n := range in.dc.nodes {
@@ -71,14 +71,14 @@ func forgetACLs(in *incident) {
 		in.sleep(10 * time.Second)
 	}
 	restart(func(config object) { delete(config, "acl") })
-	forgetful := in.dc.nodes[len(in.dc.nodes)-2]
-	forgetful.stop()
-	delete(forgetful.config, "acl")
-	forgetful.start()
+	misconfigured := in.dc.nodes[len(in.dc.nodes)-2]
+	misconfigured.stop()
+	delete(misconfigured.config, "acl")
+	misconfigured.start()
 	in.sleep(5 * time.Second)
 	for _, n := range in.dc.nodes {
-		u.at(n).expectClosed()
-		u.at(n).sendDNS("baseline.service", dns.TypeA).code(500)
+		u.at(n).expectTokenRequired()
+		u.at(n).sendDNS("baseline.service", dns.TypeA).wantStatus(500)
 	}
 	if r := u.at(in.leader).send("GET", "kv/"+baselineKey, nil); !strings.Contains(r.body, "acl.enabled = false if that is meant") {
 		u.failf("%v; want advice", r)
@@ -86,14 +86,14 @@ func forgetACLs(in *incident) {
 
 	restart(func(config object) { config["acl"] = object{"enabled": false} })
 	u.at(in.leader).as("").send("GET", "kv/"+baselineKey, nil).ok()
-	u.at(client).expectClosed()
+	u.at(client).expectTokenRequired()
 
 	restart(func(config object) { delete(config, "acl") })
 	u.at(in.leader).as("").send("GET", "kv/"+baselineKey, nil).ok()
 }
 
-// forgetVerification restarts agents without the settings that keep strangers out.
-func forgetVerification(in *incident) {
+// disableVerification restarts agents without the settings that keep strangers out.
+func disableVerification(in *incident) {
 	for _, n := range []*node{in.dc.servers[0], in.dc.nodes[len(in.dc.nodes)-1]} {
 		n.stop()
 		n.config["encrypt_verify_incoming"] = false
@@ -102,13 +102,13 @@ func forgetVerification(in *incident) {
 	}
 	in.operator.awaitHealth()
 	for _, n := range []*node{in.dc.servers[0], in.dc.nodes[len(in.dc.nodes)-1]} {
-		guest := in.guest(in.dc, false, func(g *node) {
+		guest := in.startGuest(in.dc, false, func(g *node) {
 			delete(g.config, "encrypt")
 			g.config["retry_join"] = []any{n.addr}
 		})
 		in.sleep(3 * time.Second)
 		if r := in.at(n).get("agent/members"); strings.Contains(r.body, guest.name) {
-			in.checks(authorized).failf("%v; %s has no key", r, guest)
+			in.asserting(authorized).failf("%v; %s has no key", r, guest)
 		}
 		guest.kill()
 	}

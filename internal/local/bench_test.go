@@ -13,15 +13,15 @@ import (
 func newSyncedAgent(b *testing.B, services int) *harness {
 	h := newHarness(Config{})
 	for i := range services {
-		if err := h.state.AddService(h.now, numbered(i, 80), false); err != nil {
+		if err := h.state.AddService(h.now, numberedService(i, 80), false); err != nil {
 			b.Fatal(err)
 		}
 	}
-	h.settle()
+	h.applyEffects()
 	return h
 }
 
-func numbered(i, port int) Service {
+func numberedService(i, port int) Service {
 	return Service{
 		Spec:   catalog.Service{Service: fmt.Sprint("service-", i), Port: port},
 		Checks: []Check{{Status: catalog.Passing, Probe: Probe{Kind: KindTTL, TTL: time.Hour}}},
@@ -36,8 +36,8 @@ func BenchmarkRegister(b *testing.B) {
 			h := newSyncedAgent(b, services)
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
-				h.state.AddService(h.now, numbered(i%services, i%1000+1), false)
-				h.settle()
+				h.state.AddService(h.now, numberedService(i%services, i%1000+1), false)
+				h.applyEffects()
 				h.state.Deadline()
 				h.log.Reset()
 			}
@@ -53,7 +53,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				h.state.SetCheck(h.now, fmt.Sprint("service:service-", i%services), catalog.Passing, "")
-				h.settle()
+				h.applyEffects()
 				h.state.Deadline()
 			}
 		})

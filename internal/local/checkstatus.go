@@ -28,12 +28,12 @@ func (s *State) SetCheck(now time.Duration, id, status, output string) error {
 		c.timers.expire = now + c.def.Probe.TTL
 		s.indexCheck(c)
 	}
-	status, ok := c.count(status)
+	status, ok := c.applyThresholds(status)
 	if !ok {
-		awaitsThreshold.Hit()
+		traceBelowThreshold.Hit()
 		return nil
 	}
-	s.settle(now, c, status, output)
+	s.setStatus(now, c, status, output)
 	s.updateAliases(now)
 	return nil
 }
@@ -46,9 +46,9 @@ func (s *State) Report(now time.Duration, id, status, output string) error {
 	return s.SetCheck(now, id, status, output)
 }
 
-// count counts a result and returns the status that follows from it. It returns
+// applyThresholds counts a result and returns the status that follows from it. It returns
 // false if the check keeps its status.
-func (c *check) count(result string) (string, bool) {
+func (c *check) applyThresholds(result string) (string, bool) {
 	p, r := &c.def.Policy, &c.run
 	if result != catalog.Critical {
 		r.successes, r.failures = r.successes+1, 0
@@ -62,12 +62,12 @@ func (c *check) count(result string) (string, bool) {
 	return catalog.Warning, warn > 0 && r.failures >= warn
 }
 
-// settle gives a check its status and output. A new status is written to the
+// setStatus gives a check its status and output. A new status is written to the
 // catalog at once. If only the output has changed, the write waits a while and
 // then carries all changes until then. Otherwise a check that prints the time
 // would cause a write on every run. The first output is written at once, too:
 // it says why a new check is critical.
-func (s *State) settle(now time.Duration, c *check, status, output string) {
+func (s *State) setStatus(now time.Duration, c *check, status, output string) {
 	output = tail(output, min(c.def.Policy.OutputMax, s.cfg.OutputMax))
 	changed, first := status != c.status, !c.run.hasResult
 	c.run.hasResult = true
@@ -75,17 +75,17 @@ func (s *State) settle(now time.Duration, c *check, status, output string) {
 		return
 	}
 	if changed {
-		s.tellStatus(c, status)
+		s.emitStatusChange(c, status)
 	}
-	s.touch(c)
+	s.invalidateAliases(c)
 	c.status, c.output = status, output
 	switch {
 	case changed:
-		c.change()
-		s.watchReap(now, c)
+		c.markDirty()
+		s.updateReapTimer(now, c)
 	case s.cfg.DiscardOutput:
 	case s.cfg.OutputDelay == 0 || first:
-		c.change()
+		c.markDirty()
 	case c.timers.flush == never:
 		c.timers.flush = now + s.cfg.OutputDelay/2 + s.randomUpTo(s.cfg.OutputDelay)
 	}
@@ -101,34 +101,34 @@ func (s *State) SetDiscardOutput(discard bool) {
 	s.cfg.DiscardOutput = discard
 	for _, id := range sortedKeys(s.checks) {
 		if c := s.checks[id]; !c.gone && c.output != "" {
-			c.change()
+			c.markDirty()
 			s.indexCheck(c)
 		}
 	}
 }
 
-// tellStatus reports a change of a check's status to the driver.
-func (s *State) tellStatus(c *check, status string) {
+// emitStatusChange reports a change of a check's status to the driver.
+func (s *State) emitStatusChange(c *check, status string) {
 	kind := Failing
 	if status == catalog.Passing {
 		kind = Recovered
 	}
-	s.event(kind, c.def.ID, "check %s is %s, it was %s", c.def.ID, status, c.status)
+	s.emitEvent(kind, c.def.ID, "check %s is %s, it was %s", c.def.ID, status, c.status)
 }
 
-// watchReap starts or stops the timer that deregisters a service whose check
+// updateReapTimer starts or stops the timer that deregisters a service whose check
 // stays critical. The time counts from the moment when the check turned
 // critical, even if its definition changes later.
-func (s *State) watchReap(now time.Duration, c *check) {
+func (s *State) updateReapTimer(now time.Duration, c *check) {
 	switch {
 	case c.status != catalog.Critical:
-		c.critical = never
-	case c.critical == never:
-		c.critical = now
+		c.criticalSince = never
+	case c.criticalSince == never:
+		c.criticalSince = now
 	}
 	c.timers.reap = never
-	if after := c.def.Policy.DeregisterAfter; c.critical != never && after > 0 && c.def.ServiceID != "" {
-		c.timers.reap = c.critical + after
+	if after := c.def.Policy.DeregisterAfter; c.criticalSince != never && after > 0 && c.def.ServiceID != "" {
+		c.timers.reap = c.criticalSince + after
 	}
 }
 
@@ -137,13 +137,13 @@ func (s *State) watchReap(now time.Duration, c *check) {
 // people; "" means a default text. To keep maintenance over a restart of the
 // agent, as Consul does, the caller stores the check and adds it again.
 func MaintenanceCheck(serviceID, reason string) Check {
-	def, what := Check{ID: maintenanceNode, Name: "Node Maintenance Mode"}, "node"
+	def, subject := Check{ID: maintenanceNode, Name: "Node Maintenance Mode"}, "node"
 	if serviceID != "" {
 		def = Check{ID: maintenancePrefix + serviceID, Name: "Service Maintenance Mode", ServiceID: serviceID}
-		what = "service"
+		subject = "service"
 	}
 	if reason == "" {
-		reason = "Maintenance mode is enabled for this " + what + ", but no reason was provided. This is a default message."
+		reason = "Maintenance mode is enabled for this " + subject + ", but no reason was provided. This is a default message."
 	}
 	def.Notes = reason
 	def.Status = catalog.Critical
@@ -151,21 +151,21 @@ func MaintenanceCheck(serviceID, reason string) Check {
 	return def
 }
 
-// MaintainedBy returns the service that the check with this ID keeps in
+// MaintenanceServiceID returns the service that the check with this ID keeps in
 // maintenance.
-func MaintainedBy(checkID string) (serviceID string, ok bool) {
+func MaintenanceServiceID(checkID string) (serviceID string, ok bool) {
 	return strings.CutPrefix(checkID, maintenancePrefix)
 }
 
-// Maintenance puts a service into maintenance or ends it. If serviceID is "",
+// SetMaintenance puts a service into maintenance or ends it. If serviceID is "",
 // it does so with the node. Maintenance lasts as long as the MaintenanceCheck
 // exists.
-func (s *State) Maintenance(now time.Duration, serviceID string, on bool, reason string) error {
+func (s *State) SetMaintenance(now time.Duration, serviceID string, enable bool, reason string) error {
 	def := MaintenanceCheck(serviceID, reason)
 	if serviceID != "" && s.liveService(serviceID) == nil {
 		return &UnknownError{What: "service", ID: serviceID}
 	}
-	if !on {
+	if !enable {
 		if c := s.liveCheck(def.ID); c != nil {
 			s.dropCheck(c)
 		}
@@ -181,7 +181,7 @@ func (s *State) Maintenance(now time.Duration, serviceID string, on bool, reason
 func (s *State) updateAliases(now time.Duration) {
 	for _, c := range s.indexes.staleAliases() {
 		status, output := s.aliasStatus(c.def.Probe.Target)
-		s.settle(now, c, status, output)
+		s.setStatus(now, c, status, output)
 	}
 }
 
@@ -191,20 +191,20 @@ func (s *State) aliasStatus(serviceID string) (status, output string) {
 	if serviceID != "" && s.liveService(serviceID) == nil {
 		return catalog.Critical, fmt.Sprintf("Service %s could not be found on this node", serviceID)
 	}
-	worst, seen := catalog.Passing, 0
+	worst, count := catalog.Passing, 0
 	var reasons []string
 	for _, c := range s.healthChecks(serviceID) {
 		if c.gone || c.def.Probe.Kind == KindAlias {
 			continue
 		}
-		seen++
+		count++
 		if c.status != catalog.Passing {
 			worst = Worse(worst, c.status)
 			reasons = append(reasons, fmt.Sprintf("%s is %s", c.def.ID, c.status))
 		}
 	}
 	switch {
-	case seen == 0:
+	case count == 0:
 		return worst, "No checks found."
 	case len(reasons) == 0:
 		return worst, "All checks passing."

@@ -23,15 +23,15 @@ func (s *State) Fetched(now time.Duration, id CallID, v View, err error) {
 		return
 	}
 	if err != nil {
-		s.failed(now, w, err)
+		s.handleFailure(now, w, err)
 		return
 	}
 	s.node.synced = v.Node != nil && sameNode(v.Node, &s.cfg.Node)
 	s.indexNode()
 	if !s.sync.fetched {
-		s.resume(now, v.Checks)
+		s.adoptStatuses(now, v.Checks)
 		if v.Node != nil { // a write from before the restart may still take effect
-			s.sync.lateWriteUntil = max(s.sync.lateWriteUntil, now+lateWrite)
+			s.sync.lateWriteUntil = max(s.sync.lateWriteUntil, now+lateWriteWindow)
 		}
 	}
 	if v.Partial {
@@ -43,46 +43,46 @@ func (s *State) Fetched(now time.Duration, id CallID, v View, err error) {
 	s.compareServices(v.Services)
 	s.compareChecks(v.Checks)
 	interval := s.cfg.SyncInterval * time.Duration(s.sync.scale)
-	s.sync.nextFull = min(now+interval/2+s.randomUpTo(interval), s.sync.soon)
+	s.sync.nextFull = min(now+interval/2+s.randomUpTo(interval), s.sync.requestedAt)
 	if s.sync.lateWriteUntil > now {
-		looksAgain.Hit()
+		traceResyncAfterFailure.Hit()
 		s.sync.nextFull = min(s.sync.nextFull, s.sync.lateWriteUntil)
 	}
 	s.sync.fetched = true
 	if s.indexes.unsynced.Len() == 0 {
-		s.recovered()
+		s.resetFailures()
 	}
 }
 
-func (s *State) compareServices(held []*catalog.Service) {
+func (s *State) compareServices(remote []*catalog.Service) {
 	seen := map[string]bool{}
-	for _, h := range held {
-		seen[h.ID] = true
-		svc := s.services[h.ID]
+	for _, entry := range remote {
+		seen[entry.ID] = true
+		svc := s.services[entry.ID]
 		switch {
-		case h.ID == reservedService:
-		case svc == nil && s.cfg.Unreadable(h.ID):
+		case entry.ID == reservedService:
+		case svc == nil && s.cfg.Unreadable(entry.ID):
 		case svc == nil:
-			removesService.Hit()
-			svc = &service{record: foreign, spec: *h}
-			s.services[h.ID] = svc
+			traceForeignService.Hit()
+			svc = &service{record: foreignRecord, spec: *entry}
+			s.services[entry.ID] = svc
 			s.indexService(svc)
-			s.event(Foreign, h.ID, "service %s is in the catalog, but not of this agent: removing it; register it with the agent that it runs on", h.ID)
+			s.emitEvent(Foreign, entry.ID, "service %s is in the catalog, but not of this agent: removing it; register it with the agent that it runs on", entry.ID)
 		case svc.gone:
-			removesAgain.Hit()
+			traceRepeatedRemoval.Hit()
 			svc.synced = false
 			s.indexService(svc)
 		default:
-			if svc.spec.EnableTagOverride && !slices.Equal(svc.spec.Tags, h.Tags) {
-				svc.spec.Tags = slices.Clone(h.Tags)
-				s.edition++
+			if svc.spec.EnableTagOverride && !slices.Equal(svc.spec.Tags, entry.Tags) {
+				svc.spec.Tags = slices.Clone(entry.Tags)
+				s.servicesVersion++
 			}
-			svc.synced = sameService(&svc.spec, h)
+			svc.synced = sameService(&svc.spec, entry)
 			s.indexService(svc)
 		}
 	}
 	for _, id := range matchingKeys(s.services, func(svc *service) bool { return !seen[svc.spec.ID] }) {
-		findsMissing.Hit()
+		traceMissingService.Hit()
 		svc := s.services[id]
 		svc.synced = false
 		s.indexService(svc)
@@ -92,25 +92,25 @@ func (s *State) compareServices(held []*catalog.Service) {
 	}
 }
 
-func (s *State) compareChecks(held []*catalog.Check) {
+func (s *State) compareChecks(remote []*catalog.Check) {
 	seen := map[string]bool{}
-	for _, h := range held {
-		seen[h.CheckID] = true
-		c := s.checks[h.CheckID]
+	for _, entry := range remote {
+		seen[entry.CheckID] = true
+		c := s.checks[entry.CheckID]
 		switch {
-		case h.CheckID == catalog.SerfHealth || h.ServiceID == reservedService:
-		case c == nil && (s.cfg.Unreadable(h.CheckID) || s.cfg.Unreadable(h.ServiceID)):
+		case entry.CheckID == catalog.SerfHealth || entry.ServiceID == reservedService:
+		case c == nil && (s.cfg.Unreadable(entry.CheckID) || s.cfg.Unreadable(entry.ServiceID)):
 		case c == nil:
-			removesCheck.Hit()
-			c = &check{record: foreign, def: Check{ID: h.CheckID, ServiceID: h.ServiceID}, timers: timers{never, never, never}}
-			s.checks[h.CheckID] = c
+			traceForeignCheck.Hit()
+			c = &check{record: foreignRecord, def: Check{ID: entry.CheckID, ServiceID: entry.ServiceID}, timers: timers{never, never, never}}
+			s.checks[entry.CheckID] = c
 			s.indexCheck(c)
-			s.event(Foreign, h.CheckID, "check %s is in the catalog, but not of this agent: removing it; register it with the agent that it runs on", h.CheckID)
+			s.emitEvent(Foreign, entry.CheckID, "check %s is in the catalog, but not of this agent: removing it; register it with the agent that it runs on", entry.CheckID)
 		case c.gone:
-			c.synced, c.moved = false, h.ServiceID != c.def.ServiceID
+			c.synced, c.moved = false, entry.ServiceID != c.def.ServiceID
 			s.indexCheck(c)
 		default:
-			c.synced, c.moved = s.agrees(c, h), h.ServiceID != c.def.ServiceID
+			c.synced, c.moved = s.matchesCatalog(c, entry), entry.ServiceID != c.def.ServiceID
 			s.indexCheck(c)
 		}
 	}
@@ -124,40 +124,40 @@ func (s *State) compareChecks(held []*catalog.Check) {
 	}
 }
 
-// foreign is the record of an item that exists in the catalog only.
-var foreign = record{gen: 1, gone: true}
+// foreignRecord is the record of an item that exists in the catalog only.
+var foreignRecord = record{gen: 1, gone: true}
 
-// resume gives checks that have no result yet the status that the catalog
+// adoptStatuses gives checks that have no result yet the status that the catalog
 // holds. It does so in the first sync after the agent started. Otherwise each
 // restart of an agent would take all its services out of discovery until their
 // checks have run.
-func (s *State) resume(now time.Duration, held []*catalog.Check) {
-	for _, h := range held {
-		c := s.liveCheck(h.CheckID)
-		if c == nil || c.run.hasResult || c.keepStatus || c.def.Probe.Kind == KindMaintenance || !validStatus(h.Status) {
+func (s *State) adoptStatuses(now time.Duration, remote []*catalog.Check) {
+	for _, entry := range remote {
+		c := s.liveCheck(entry.CheckID)
+		if c == nil || c.run.hasResult || c.keepStatus || c.def.Probe.Kind == KindMaintenance || !validStatus(entry.Status) {
 			continue
 		}
-		resumesStatus.Hit()
-		if h.Status != c.status {
+		traceStatusAdopted.Hit()
+		if entry.Status != c.status {
 			s.setInitial(c, false)
 		}
-		c.status, c.output = h.Status, tail(h.Output, min(c.def.Policy.OutputMax, s.cfg.OutputMax))
+		c.status, c.output = entry.Status, tail(entry.Output, min(c.def.Policy.OutputMax, s.cfg.OutputMax))
 		c.run.hasResult = true
-		s.watchReap(now, c)
-		s.touch(c)
+		s.updateReapTimer(now, c)
+		s.invalidateAliases(c)
 		s.indexCheck(c)
 	}
 	s.updateAliases(now)
 }
 
-// agrees reports whether the catalog holds the check as it is here. The output
+// matchesCatalog reports whether the catalog holds the check as it is here. The output
 // does not count while a change of it waits to be sent.
-func (s *State) agrees(c *check, h *catalog.Check) bool {
+func (s *State) matchesCatalog(c *check, entry *catalog.Check) bool {
 	want := s.catalogCheck(c)
-	return want.Name == h.Name && want.Status == h.Status && want.Notes == h.Notes &&
-		want.ServiceID == h.ServiceID && want.Type == h.Type &&
-		want.Interval == h.Interval && want.Timeout == h.Timeout &&
-		(want.Output == h.Output || c.timers.flush != never)
+	return want.Name == entry.Name && want.Status == entry.Status && want.Notes == entry.Notes &&
+		want.ServiceID == entry.ServiceID && want.Type == entry.Type &&
+		want.Interval == entry.Interval && want.Timeout == entry.Timeout &&
+		(want.Output == entry.Output || c.timers.flush != never)
 }
 
 // catalogCheck returns the check in the form that the catalog must hold.
@@ -171,8 +171,8 @@ func (s *State) catalogCheck(c *check) catalog.Check {
 		Output:    c.output,
 		ServiceID: c.def.ServiceID,
 		Type:      string(c.def.Probe.Kind),
-		Interval:  timeText(c.def.Probe.Interval),
-		Timeout:   timeText(c.def.Probe.Timeout),
+		Interval:  formatDuration(c.def.Probe.Interval),
+		Timeout:   formatDuration(c.def.Probe.Timeout),
 	}
 	if c.def.Probe.Kind == KindNodeAlias {
 		out.Type = string(KindAlias)
@@ -186,7 +186,7 @@ func (s *State) catalogCheck(c *check) catalog.Check {
 	return out
 }
 
-func timeText(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	if d == 0 {
 		return ""
 	}

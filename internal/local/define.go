@@ -60,9 +60,9 @@ func (k Kind) Active() bool {
 	return false
 }
 
-// Runs reports whether a check of this kind runs a command from its definition.
+// RunsCommand reports whether a check of this kind runs a command from its definition.
 // Such a check needs permission.
-func (k Kind) Runs() bool { return k == KindScript || k == KindDocker }
+func (k Kind) RunsCommand() bool { return k == KindScript || k == KindDocker }
 
 // Check is the definition of one health check. It belongs to a service instance
 // of this node, or to the node itself if ServiceID is "".

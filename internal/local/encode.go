@@ -9,9 +9,9 @@ import (
 // disk.
 const fileVersion = 1
 
-// stored is the content of a file in the data directory. Exactly one of Service
+// definitionFile is the content of a file in the data directory. Exactly one of Service
 // and Check is set.
-type stored struct {
+type definitionFile struct {
 	Version int
 	Service *Service `json:",omitempty"`
 	Check   *Check   `json:",omitempty"`
@@ -22,12 +22,12 @@ type stored struct {
 const MaxStored = 1 << 20
 
 // EncodeService returns a service's definition as JSON, to be kept on disk.
-func EncodeService(d Service) ([]byte, error) { return encode(stored{Service: &d}) }
+func EncodeService(d Service) ([]byte, error) { return encode(definitionFile{Service: &d}) }
 
 // EncodeCheck returns a check's definition as JSON, to be kept on disk.
-func EncodeCheck(d Check) ([]byte, error) { return encode(stored{Check: &d}) }
+func EncodeCheck(d Check) ([]byte, error) { return encode(definitionFile{Check: &d}) }
 
-func encode(v stored) ([]byte, error) {
+func encode(v definitionFile) ([]byte, error) {
 	v.Version = fileVersion
 	b, err := json.MarshalIndent(v, "", "\t")
 	if err == nil && len(b) > MaxStored {
@@ -64,8 +64,8 @@ func DecodeCheck(b []byte) (Check, error) {
 	return d, err
 }
 
-func decode(b []byte) (stored, error) {
-	var v stored
+func decode(b []byte) (definitionFile, error) {
+	var v definitionFile
 	if len(b) > MaxStored {
 		return v, fmt.Errorf("file has %d bytes, at most %d", len(b), MaxStored)
 	}

@@ -25,7 +25,7 @@ func Example() {
 		fmt.Println(err)
 	}
 
-	serve := func() {
+	applyEffects := func() {
 		for {
 			e := s.Effects(now)
 			if len(e.Calls) == 0 {
@@ -48,13 +48,13 @@ func Example() {
 			}
 		}
 	}
-	serve()
+	applyEffects()
 	now = 10 * time.Second
 	s.Report(now, "service:web", catalog.Passing, "alive")
-	serve()
+	applyEffects()
 	now = s.Deadline() // nobody reports again
 	s.Tick(now)
-	serve()
+	applyEffects()
 	// Output:
 	// 0s fetch: the catalog does not know this node
 	// 0s register

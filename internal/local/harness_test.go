@@ -79,11 +79,11 @@ type harness struct {
 	now     time.Duration
 	state   *State
 	catalog fakeCatalog
-	held    []Call        // calls without an answer yet
+	pending []Call        // calls without an answer yet
 	hold    bool          // hold answers back
 	fail    func() bool   // whether the next call fails
 	lost    func() bool   // whether only the answer of a failing call is lost, and the call takes effect
-	took    time.Duration // how long a call takes
+	latency time.Duration // how long a call takes
 	due     time.Duration // when the held calls are answered, unless hold is set
 	running map[string]bool
 	log     strings.Builder
@@ -103,10 +103,10 @@ func (h *harness) start(c Config) {
 		c.Rand = rand.New(rand.NewPCG(1, 2))
 	}
 	h.state = New(h.now, c)
-	h.held = nil
+	h.pending = nil
 }
 
-func (h *harness) say(format string, args ...any) {
+func (h *harness) logf(format string, args ...any) {
 	fmt.Fprintf(&h.log, "%-7v %s\n", h.now.Round(time.Millisecond), fmt.Sprintf(format, args...))
 }
 
@@ -117,49 +117,49 @@ func (h *harness) output() string {
 	return out
 }
 
-// settle carries out effects until there are none left.
-func (h *harness) settle() {
+// applyEffects carries out effects until there are none left.
+func (h *harness) applyEffects() {
 	for {
 		e := h.state.Effects(h.now)
 		for _, id := range e.Stop {
 			delete(h.running, id)
-			h.say("stop %s", id)
+			h.logf("stop %s", id)
 		}
 		for _, c := range e.Start {
 			h.running[c.ID] = true
-			h.say("run %s every %v", c.ID, c.Probe.Interval)
+			h.logf("run %s every %v", c.ID, c.Probe.Interval)
 		}
 		for _, ev := range e.Events {
-			h.say("%s", ev.Text)
+			h.logf("%s", ev.Text)
 		}
 		if len(e.Calls) > 0 {
-			if h.held != nil {
+			if h.pending != nil {
 				panic("calls while others are under way")
 			}
-			h.held, h.due = e.Calls, h.now+h.took
+			h.pending, h.due = e.Calls, h.now+h.latency
 			for _, c := range e.Calls {
-				h.say("%s", describe(c))
+				h.logf("%s", describe(c))
 			}
 		}
-		if h.held == nil || h.hold || h.due > h.now {
+		if h.pending == nil || h.hold || h.due > h.now {
 			return
 		}
-		h.answer()
+		h.completeCall()
 	}
 }
 
-// answer answers the first of the held calls.
-func (h *harness) answer() {
-	c := h.held[0]
-	if h.held = h.held[1:]; len(h.held) == 0 {
-		h.held = nil
+// completeCall answers the first of the held calls.
+func (h *harness) completeCall() {
+	c := h.pending[0]
+	if h.pending = h.pending[1:]; len(h.pending) == 0 {
+		h.pending = nil
 	}
 	err := error(nil)
 	if h.fail() {
 		err = errors.New("No cluster leader")
 	}
 	if err != nil && !h.lost() {
-		h.say("  failed")
+		h.logf("  failed")
 	} else if c.Kind == Register {
 		if e := h.catalog.register(c.Registration); e != nil {
 			err = e
@@ -176,9 +176,9 @@ func (h *harness) answer() {
 
 // run lets virtual time pass until the given moment.
 func (h *harness) run(until time.Duration) {
-	for h.settle(); ; h.settle() {
+	for h.applyEffects(); ; h.applyEffects() {
 		next := h.state.Deadline()
-		if h.held != nil && !h.hold {
+		if h.pending != nil && !h.hold {
 			next = min(next, h.due)
 		}
 		if next > until {
@@ -229,9 +229,9 @@ func describeCheck(k catalog.Check) string {
 	return out
 }
 
-// disagreement is the oracle. It compares everything that the agent wants with
+// diff is the oracle. It compares everything that the agent wants with
 // everything that the catalog holds, and returns the first difference, or "".
-func (h *harness) disagreement() string {
+func (h *harness) diff() string {
 	if h.catalog.node == nil || !sameNode(h.catalog.node, &h.state.cfg.Node) {
 		return "the node differs"
 	}

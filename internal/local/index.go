@@ -19,7 +19,7 @@ import (
 // for the node; and the ID of a check, or "" for the service or the node
 // itself.
 type indexes struct {
-	owned    radix.Tree[*check]   // all checks
+	byOwner  radix.Tree[*check]   // all checks
 	unsynced radix.Tree[struct{}] // the items that are not synced
 	aliases  radix.Tree[*check]   // alias checks, under the service that they follow, or ""
 	touched  map[string]bool      // services, or "", whose aliases must be updated
@@ -28,17 +28,17 @@ type indexes struct {
 
 func newIndexes() indexes {
 	return indexes{
-		owned: radix.New[*check](), unsynced: radix.New[struct{}](), aliases: radix.New[*check](),
+		byOwner: radix.New[*check](), unsynced: radix.New[struct{}](), aliases: radix.New[*check](),
 		touched: map[string]bool{},
 	}
 }
 
 // position says where a check is in the indexes.
 type position struct {
-	row   string        // its key in owned
-	alias string        // its key in aliases, or "" if it is not there
-	due   time.Duration // its first timer, or never if it is not in the heap
-	at    int           // its position in the heap
+	row       string        // its key in owned
+	alias     string        // its key in aliases, or "" if it is not there
+	due       time.Duration // its first timer, or never if it is not in the heap
+	heapIndex int           // its position in the heap
 }
 
 // indexCheck updates the indexes for a check that is new or has changed.
@@ -47,7 +47,7 @@ func (s *State) indexCheck(c *check) {
 	if row := radix.Key(c.def.ServiceID, c.def.ID); c.position.row != row {
 		s.unindex(c)
 		c.position = position{row: row, due: never}
-		insert(&x.owned, row, c)
+		insert(&x.byOwner, row, c)
 	}
 	alias := ""
 	if c.def.Probe.Kind == KindAlias && !c.gone {
@@ -81,7 +81,7 @@ func (s *State) unindex(c *check) {
 		return
 	}
 	x := &s.indexes
-	remove(&x.owned, c.position.row)
+	remove(&x.byOwner, c.position.row)
 	remove(&x.aliases, c.position.alias)
 	remove(&x.unsynced, c.position.row)
 	x.timers.set(c, never)
@@ -105,9 +105,9 @@ func (x *indexes) indexSync(row string, synced bool) {
 	}
 }
 
-// touch notes that a check has changed. The next updateAliases then updates the
+// invalidateAliases notes that a check has changed. The next updateAliases then updates the
 // aliases that depend on it or, if the check is an alias itself, this one.
-func (s *State) touch(c *check) {
+func (s *State) invalidateAliases(c *check) {
 	if c.def.Probe.Kind == KindAlias {
 		s.indexes.touched[c.def.Probe.Target] = true
 	} else {
@@ -117,16 +117,16 @@ func (s *State) touch(c *check) {
 
 // staleAliases returns the aliases that must be updated, ordered by ID.
 func (x *indexes) staleAliases() (all []*check) {
-	under := func(prefix string) {
+	collect := func(prefix string) {
 		for _, c := range x.aliases.All(prefix, nil) {
 			all = append(all, c)
 		}
 	}
 	if x.touched[""] {
-		under("") // the node's checks count for every service
+		collect("") // the node's checks count for every service
 	} else {
 		for id := range x.touched { // unordered: the result is sorted below
-			under(radix.Key(id, ""))
+			collect(radix.Key(id, ""))
 		}
 	}
 	clear(x.touched)
@@ -163,7 +163,7 @@ func (x *indexes) unsyncedChecks(group string) iter.Seq[string] {
 // checksOf returns the checks of a service, or of the node if serviceID is "",
 // ordered by ID. It includes checks that are gone.
 func (s *State) checksOf(serviceID string) (all []*check) {
-	for _, c := range s.indexes.owned.All(radix.Key(serviceID, ""), nil) {
+	for _, c := range s.indexes.byOwner.All(radix.Key(serviceID, ""), nil) {
 		all = append(all, c)
 	}
 	return all
@@ -201,17 +201,17 @@ type timerHeap []*check
 
 // set sets the time at which a check's first timer is due.
 func (h *timerHeap) set(c *check, due time.Duration) {
-	was := c.position.due
-	if c.position.due = due; was == due {
+	prev := c.position.due
+	if c.position.due = due; prev == due {
 		return
 	}
 	switch {
-	case was == never:
+	case prev == never:
 		heap.Push(h, c)
 	case due == never:
-		heap.Remove(h, c.position.at)
+		heap.Remove(h, c.position.heapIndex)
 	default:
-		heap.Fix(h, c.position.at)
+		heap.Fix(h, c.position.heapIndex)
 	}
 }
 
@@ -225,12 +225,12 @@ func (h timerHeap) next() time.Duration {
 
 // dueBy returns the checks with a timer that is due by now, ordered by ID.
 func (h timerHeap) dueBy(now time.Duration) (due []*check) {
-	for look := []int{0}; len(look) > 0; {
-		i := look[len(look)-1]
-		look = look[:len(look)-1]
+	for stack := []int{0}; len(stack) > 0; {
+		i := stack[len(stack)-1]
+		stack = stack[:len(stack)-1]
 		if i < len(h) && h[i].position.due <= now {
 			due = append(due, h[i])
-			look = append(look, 2*i+1, 2*i+2)
+			stack = append(stack, 2*i+1, 2*i+2)
 		}
 	}
 	slices.SortFunc(due, byID)
@@ -242,13 +242,13 @@ func (h timerHeap) Less(i, j int) bool { return h[i].position.due < h[j].positio
 
 func (h timerHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].position.at, h[j].position.at = i, j
+	h[i].position.heapIndex, h[j].position.heapIndex = i, j
 }
 
 // Push implements heap.Interface.
 func (h *timerHeap) Push(x any) {
 	c := x.(*check)
-	c.position.at = len(*h)
+	c.position.heapIndex = len(*h)
 	*h = append(*h, c)
 }
 

@@ -11,9 +11,9 @@ import (
 	"praetor/internal/lib/radix"
 )
 
-// check returns an error for the first broken invariant. Tests call it after
+// checkInvariants returns an error for the first broken invariant. Tests call it after
 // every step.
-func (s *State) check() error {
+func (s *State) checkInvariants() error {
 	for _, id := range sortedKeys(s.services) {
 		svc := s.services[id]
 		switch {
@@ -79,19 +79,19 @@ func (s *State) checkIndexes() error {
 	timers, next := map[string]time.Duration{}, never
 	for i, c := range s.indexes.timers {
 		timers[c.def.ID], next = c.position.due, min(next, c.position.due)
-		if s.checks[c.def.ID] != c || c.position.at != i {
-			return fmt.Errorf("the timer of check %s is at %d, not %d, or of another life", c.def.ID, i, c.position.at)
+		if s.checks[c.def.ID] != c || c.position.heapIndex != i {
+			return fmt.Errorf("the timer of check %s is at %d, not %d, or of another life", c.def.ID, i, c.position.heapIndex)
 		}
 	}
 	if !maps.Equal(timers, due) || next != s.indexes.timers.next() {
 		return fmt.Errorf("timers are due at %v, the first at %v; indexed is %v", due, s.indexes.timers.next(), timers)
 	}
-	return cmp.Or(sameRows("owned", s.indexes.owned, owned), sameRows("aliases", s.indexes.aliases, aliases),
-		sameRows("unsynced", s.indexes.unsynced, unsynced))
+	return cmp.Or(checkRows("owned", s.indexes.byOwner, owned), checkRows("aliases", s.indexes.aliases, aliases),
+		checkRows("unsynced", s.indexes.unsynced, unsynced))
 }
 
-// sameRows returns an error unless the index has exactly these keys.
-func sameRows[V any](name string, index radix.Tree[V], want []string) error {
+// checkRows returns an error unless the index has exactly these keys.
+func checkRows[V any](name string, index radix.Tree[V], want []string) error {
 	var got []string
 	for row := range index.All("", nil) {
 		got = append(got, row)

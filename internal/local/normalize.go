@@ -33,12 +33,12 @@ func (d Service) Normalized() (Service, []string, error) {
 		d.Spec.Weights = catalog.Weights{Passing: 1, Warning: 1}
 	}
 	d.Spec.CreateIndex, d.Spec.ModifyIndex = 0, 0
-	d.Spec.TaggedAddresses = withFamilies(&d.Spec)
+	d.Spec.TaggedAddresses = withFamilyTags(&d.Spec)
 	if err := validateService(&d.Spec); err != nil {
 		return d, nil, err
 	}
 	var warnings []string
-	if !DNSLabel(d.Spec.Service) {
+	if !IsDNSLabel(d.Spec.Service) {
 		warnings = append(warnings, fmt.Sprintf("service %q: its name is no DNS label (letters, digits and '-'), so some resolvers cannot find it", d.Spec.Service))
 	}
 	if strings.Contains(d.Spec.Address, "/") { // some users keep a URL here for their own clients
@@ -69,11 +69,11 @@ func Family(ip netip.Addr) string {
 	return "ipv6"
 }
 
-// withFamilies returns the tagged addresses of a service. If its address is an
+// withFamilyTags returns the tagged addresses of a service. If its address is an
 // IP address, it is there under the names that programs look for, such as
 // lan_ipv4, unless the definition has others. wan_ipv4 or wan_ipv6 repeats the
 // address tagged "wan", if there is one.
-func withFamilies(s *catalog.Service) map[string]catalog.ServiceAddress {
+func withFamilyTags(s *catalog.Service) map[string]catalog.ServiceAddress {
 	ip, err := netip.ParseAddr(s.Address)
 	if err != nil || len(s.TaggedAddresses)+2 > catalog.MaxMeta {
 		return s.TaggedAddresses
@@ -138,13 +138,13 @@ func validateService(s *catalog.Service) error {
 			return fail("the value of meta key %q has %d bytes, at most %d", key, n, MaxMetaValue)
 		}
 	}
-	return refusal(catalog.Registration{Service: s})
+	return validateForCatalog(catalog.Registration{Service: s})
 }
 
-// refusal returns the error with which the catalog would always refuse the
+// validateForCatalog returns the error with which the catalog would always refuse the
 // registration. Finding it out here saves the servers a write that would fail
 // again and again.
-func refusal(r catalog.Registration) error {
+func validateForCatalog(r catalog.Registration) error {
 	r.Node.Node = "any"
 	for i := range r.Checks {
 		r.Checks[i].Node, r.Checks[i].Status = "any", catalog.Critical
@@ -164,10 +164,10 @@ func (c Check) Normalized() (Check, []string, error) {
 		c.Name = c.ID
 	}
 	var warnings []string
-	raise := func(what string, d *time.Duration, least time.Duration) {
-		if *d > 0 && *d < least {
-			warnings = append(warnings, fmt.Sprintf("check %q: %s of %v is raised to the least, %v", c.ID, what, *d, least))
-			*d = least
+	raise := func(field string, d *time.Duration, minimum time.Duration) {
+		if *d > 0 && *d < minimum {
+			warnings = append(warnings, fmt.Sprintf("check %q: %s of %v is raised to the least, %v", c.ID, field, *d, minimum))
+			*d = minimum
 		}
 	}
 	if c.Probe.Kind == KindNodeAlias && c.Probe.Interval == 0 {
@@ -179,7 +179,7 @@ func (c Check) Normalized() (Check, []string, error) {
 	raise("deregister_critical_service_after", &c.Policy.DeregisterAfter, MinDeregisterAfter)
 	if c.Probe.Timeout == 0 && c.Probe.Kind.Active() {
 		c.Probe.Timeout = NetworkTimeout
-		if c.Probe.Kind.Runs() {
+		if c.Probe.Kind.RunsCommand() {
 			c.Probe.Timeout = ScriptTimeout
 		}
 	}
@@ -220,7 +220,7 @@ func (c *Check) validate() error {
 	if err := c.Probe.validate(); err != nil {
 		return fmt.Errorf("check %q: %w", c.ID, err)
 	}
-	return refusal(catalog.Registration{Checks: []catalog.Check{
+	return validateForCatalog(catalog.Registration{Checks: []catalog.Check{
 		{CheckID: c.ID, Name: c.Name, Notes: c.Notes, ServiceID: c.ServiceID, Type: string(c.Probe.Kind)}}})
 }
 
@@ -252,7 +252,7 @@ func (p *Probe) validate() error {
 		if p.Kind == KindGRPC {
 			addr, _, _ = strings.Cut(addr, "/")
 		}
-		if !hostPort(addr) {
+		if !isHostPort(addr) {
 			return fmt.Errorf("%s %q is not host:port", p.Kind, p.Target)
 		}
 	case KindTTL, KindAlias, KindNodeAlias, KindMaintenance, KindUnusable:
@@ -262,9 +262,9 @@ func (p *Probe) validate() error {
 	return nil
 }
 
-// hostPort reports whether s is a host and a port number. An IPv6 address must
+// isHostPort reports whether s is a host and a port number. An IPv6 address must
 // stand in brackets.
-func hostPort(s string) bool {
+func isHostPort(s string) bool {
 	i := strings.LastIndexByte(s, ':')
 	if i < 0 || strings.ContainsAny(s, " \t\n/") {
 		return false
@@ -281,9 +281,9 @@ func validStatus(s string) bool {
 	return s == catalog.Passing || s == catalog.Warning || s == catalog.Critical
 }
 
-// DNSLabel reports whether name can be one label of a DNS name: 1 to 63
+// IsDNSLabel reports whether name can be one label of a DNS name: 1 to 63
 // letters, digits and hyphens, without a hyphen at either end (RFC 1123 2.1).
-func DNSLabel(name string) bool {
+func IsDNSLabel(name string) bool {
 	if len(name) == 0 || len(name) > 63 || name[0] == '-' || name[len(name)-1] == '-' {
 		return false
 	}

@@ -9,7 +9,7 @@ import (
 	"praetor/catalog"
 )
 
-// The test compares hostPort with the standard library's function, which a core
+// The test compares isHostPort with the standard library's function, which a core
 // may not import.
 func TestHostPortAgreesWithTheStandardLibrary(t *testing.T) {
 	for _, s := range []string{
@@ -18,14 +18,14 @@ func TestHostPortAgreesWithTheStandardLibrary(t *testing.T) {
 	} {
 		_, _, err := net.SplitHostPort(s)
 		_, port, _ := net.SplitHostPort(s)
-		n, bad := strconv.Atoi(port)
-		want := err == nil && bad == nil && n > 0 && n < 65536
-		if got := hostPort(s); got != want {
+		n, portErr := strconv.Atoi(port)
+		want := err == nil && portErr == nil && n > 0 && n < 65536
+		if got := isHostPort(s); got != want {
 			t.Errorf("hostPort(%q) = %v, want %v", s, got, want)
 		}
 	}
 	for _, s := range []string{"a:0", "a:65536", "a:http", "a:-1", "a b:80", "http://a:80"} {
-		if hostPort(s) {
+		if isHostPort(s) {
 			t.Errorf("hostPort(%q) = true", s)
 		}
 	}
@@ -34,20 +34,20 @@ func TestHostPortAgreesWithTheStandardLibrary(t *testing.T) {
 func TestMetaKeysHaveUpTo128BytesAndValuesUpTo512(t *testing.T) {
 	for _, c := range []struct {
 		key, value int // bytes
-		good       bool
+		valid      bool
 	}{
 		{1, 0, true}, {128, 512, true}, {0, 1, false}, {129, 1, false}, {1, 513, false},
 	} {
 		def := Service{Spec: catalog.Service{Service: "web", Meta: map[string]string{
 			"fine": "", strings.Repeat("k", c.key): strings.Repeat("v", c.value)}}}
-		if _, _, err := def.Normalized(); (err == nil) != c.good {
+		if _, _, err := def.Normalized(); (err == nil) != c.valid {
 			t.Errorf("a key of %d bytes with a value of %d: %v", c.key, c.value, err)
 		}
 	}
 }
 
 // A write that the catalog always refuses would be tried again for ever.
-func TestDefinitionsThatTheCatalogRefusesAreInvalid(t *testing.T) {
+func TestDefinitionsRejectedByCatalogAreInvalid(t *testing.T) {
 	ttl := Probe{Kind: KindTTL, TTL: 1}
 	for name, def := range map[string]Service{
 		"name":           {Spec: catalog.Service{Service: "web\x01"}},
@@ -61,25 +61,25 @@ func TestDefinitionsThatTheCatalogRefusesAreInvalid(t *testing.T) {
 			t.Errorf("%s: it is taken", name)
 		}
 	}
-	fine := Service{Spec: catalog.Service{Service: "web", Tags: []string{"ä b"}}, Checks: []Check{{Probe: ttl}}}
-	if _, _, err := fine.Normalized(); err != nil {
+	valid := Service{Spec: catalog.Service{Service: "web", Tags: []string{"ä b"}}, Checks: []Check{{Probe: ttl}}}
+	if _, _, err := valid.Normalized(); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestADNSLabelHasUpTo63LettersDigitsAndHyphens(t *testing.T) {
+func TestIsDNSLabel(t *testing.T) {
 	const long = "a23456789012345678901234567890123456789012345678901234567890123"
 	for s, want := range map[string]bool{
 		"web": true, "WEB-1": true, "1": true, long: true,
 		"": false, long + "4": false, "-a": false, "a-": false, "a.b": false, "a_b": false, "a b": false, "\u00e9": false,
 	} {
-		if got := DNSLabel(s); got != want {
+		if got := IsDNSLabel(s); got != want {
 			t.Errorf("DNSLabel(%q) = %v, want %v", s, got, want)
 		}
 	}
 }
 
-func TestTooLargeAnOutputLimitIsLoweredWithAWarning(t *testing.T) {
+func TestExcessiveOutputLimitIsLoweredWithWarning(t *testing.T) {
 	def := Check{ID: "c", Probe: Probe{Kind: KindTTL, TTL: 1}, Policy: Policy{OutputMax: catalog.MaxOutput + 1}}
 	got, warnings, err := def.Normalized()
 	if err != nil || len(warnings) != 1 || got.Policy.OutputMax != catalog.MaxOutput {

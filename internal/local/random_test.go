@@ -15,7 +15,7 @@ import (
 // effect although they seem to fail. Agents restart, and servers lose all their
 // data. Once the trouble is over, the catalog must hold exactly what the agent
 // wants.
-func TestTheCatalogAgreesAfterAllTroubleIsOver(t *testing.T) {
+func TestCatalogConvergesAfterFaults(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](5, 30, 120) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) { runRandom(t, seed) })
 	}
@@ -24,25 +24,25 @@ func TestTheCatalogAgreesAfterAllTroubleIsOver(t *testing.T) {
 func runRandom(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	h := newHarness(Config{Rand: rng, OutputDelay: time.Duration(rng.IntN(2)) * time.Minute})
-	trouble := true
-	h.fail = func() bool { return trouble && rng.IntN(4) == 0 }
+	injectFaults := true
+	h.fail = func() bool { return injectFaults && rng.IntN(4) == 0 }
 	h.lost = func() bool { return rng.IntN(2) == 0 }
 	for step := range 200 {
-		h.took = time.Duration(rng.IntN(3)) * 500 * time.Millisecond
+		h.latency = time.Duration(rng.IntN(3)) * 500 * time.Millisecond
 		randomStep(h, rng)
-		h.settle()
+		h.applyEffects()
 		if rng.IntN(2) == 0 {
 			h.run(h.now + time.Duration(rng.Int64N(int64(20*time.Second))))
 		}
-		if err := h.state.check(); err != nil {
+		if err := h.state.checkInvariants(); err != nil {
 			t.Fatalf("step %d: %v", step, err)
 		}
 		checkRunning(t, h)
 	}
 
-	trouble = false
+	injectFaults = false
 	h.run(h.now + 5*time.Minute)
-	if d := h.disagreement(); d != "" {
+	if d := h.diff(); d != "" {
 		t.Fatalf("%s\n%s", d, h.output())
 	}
 	// Without trouble, the agent's own changes need no full sync to arrive.
@@ -52,12 +52,12 @@ func runRandom(t *testing.T, seed uint64) {
 	h.run(h.now + 10*time.Second)
 	h.output()
 	for range 50 {
-		h.took = time.Duration(rng.IntN(3)) * 500 * time.Millisecond
+		h.latency = time.Duration(rng.IntN(3)) * 500 * time.Millisecond
 		randomStepOf(h, rng, rng.IntN(12))
 		h.run(h.now + time.Duration(rng.Int64N(int64(2*time.Second))))
 	}
 	h.run(h.now + 2*time.Minute) // long enough to deregister all critical services
-	if d := h.disagreement(); d != "" {
+	if d := h.diff(); d != "" {
 		t.Fatalf("%s\n%s", d, h.output())
 	}
 	for _, s := range h.state.Services() {
@@ -102,7 +102,7 @@ func randomStepOf(h *harness, rng *rand.Rand, kind int) {
 		h.state.SetCheck(h.now, chk, status, fmt.Sprint("output ", rng.IntN(3)))
 		h.state.SetCheck(h.now, svc+"-0", status, "")
 	case 10:
-		h.state.Maintenance(h.now, []string{"", svc}[rng.IntN(2)], rng.IntN(2) == 0, "")
+		h.state.SetMaintenance(h.now, []string{"", svc}[rng.IntN(2)], rng.IntN(2) == 0, "")
 	case 11:
 		h.state.Replace(h.now, []Service{{Spec: catalog.Service{ID: svc, Service: svc}}}, []Check{randomCheck(chk, rng)})
 	case 12:
@@ -146,14 +146,14 @@ func checkRunning(t *testing.T, h *harness) {
 
 // While nothing changes, an agent reads the catalog once a minute and makes no
 // other calls.
-func TestAnAgentWritesNothingWhileNothingChanges(t *testing.T) {
+func TestIdleAgentMakesNoWrites(t *testing.T) {
 	h := newHarness(Config{})
 	h.state.AddService(0, Service{Spec: catalog.Service{Service: "web"}, Checks: []Check{{Probe: Probe{Kind: KindTCP, Target: "a:1", Interval: time.Second}}}}, false)
 	h.run(10 * time.Second)
 	writes := 0
 	for range 3600 {
 		h.state.SetCheck(h.now, "service:web", catalog.Critical, "connection refused")
-		h.settle()
+		h.applyEffects()
 		h.run(h.now + time.Second)
 		for _, c := range h.state.sync.pending {
 			if c.kind != Fetch {
@@ -166,7 +166,7 @@ func TestAnAgentWritesNothingWhileNothingChanges(t *testing.T) {
 	}
 }
 
-func TestDefinitionsSurviveEncodingAndDecoding(t *testing.T) {
+func TestDefinitionsRoundTrip(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 7))
 	for i := range 100 {
 		def := Service{Spec: catalog.Service{ID: fmt.Sprint(i), Service: "web", Tags: []string{"a", "b"}, Meta: map[string]string{"k": "v"}}}

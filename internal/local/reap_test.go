@@ -28,9 +28,9 @@ func TestRegisteringAgainDoesNotDelayDeregistration(t *testing.T) {
 	}
 }
 
-// criticalAgent returns an agent with one service, whose only check is critical
+// newCriticalAgent returns an agent with one service, whose only check is critical
 // from the start. The service is deregistered after the given time.
-func criticalAgent(t *testing.T, probe Probe, after time.Duration) *State {
+func newCriticalAgent(t *testing.T, probe Probe, after time.Duration) *State {
 	t.Helper()
 	s := newHarness(Config{}).state
 	if err := s.AddService(0, criticalService(probe, after), false); err != nil {
@@ -43,11 +43,11 @@ func criticalService(probe Probe, after time.Duration) Service {
 	return Service{Spec: catalog.Service{Service: "web"}, Checks: []Check{{ID: "alive", Probe: probe, Policy: Policy{DeregisterAfter: after}}}}
 }
 
-var anHour = Probe{Kind: KindTTL, TTL: time.Hour}
+var oneHourTTL = Probe{Kind: KindTTL, TTL: time.Hour}
 
-func TestAChangedDeregistrationTimeCountsFromTheSameMoment(t *testing.T) {
-	s := criticalAgent(t, anHour, time.Minute)
-	if err := s.AddService(30*time.Second, criticalService(anHour, 5*time.Minute), false); err != nil {
+func TestChangingDeregisterAfterKeepsStartTime(t *testing.T) {
+	s := newCriticalAgent(t, oneHourTTL, time.Minute)
+	if err := s.AddService(30*time.Second, criticalService(oneHourTTL, 5*time.Minute), false); err != nil {
 		t.Fatal(err)
 	}
 	if s.Tick(5*time.Minute - 1); len(s.Services()) != 1 {
@@ -60,23 +60,23 @@ func TestAChangedDeregistrationTimeCountsFromTheSameMoment(t *testing.T) {
 
 // An agent whose process was stopped does not know the present state of its
 // services.
-func TestAStoppedAgentRunsItsChecksBeforeItDeregisters(t *testing.T) {
+func TestPausedAgentRerunsChecksBeforeDeregistering(t *testing.T) {
 	tcp := Probe{Kind: KindTCP, Target: "127.0.0.1:1", Interval: 10 * time.Second, Timeout: time.Second}
-	for _, well := range []bool{true, false} {
-		s := criticalAgent(t, tcp, 2*time.Minute)
+	for _, healthy := range []bool{true, false} {
+		s := newCriticalAgent(t, tcp, 2*time.Minute)
 		if s.Tick(time.Hour); len(s.Services()) != 1 {
 			t.Fatal("the service is gone before its check has run again")
 		}
 		status := catalog.Critical
-		if well {
+		if healthy {
 			status = catalog.Passing
 		}
 		if err := s.SetCheck(time.Hour+10*time.Second, "alive", status, ""); err != nil {
 			t.Fatal(err)
 		}
 		s.Tick(time.Hour + time.Minute)
-		if there := len(s.Services()) == 1; there != well {
-			t.Errorf("its check passes: %v; it is there: %v", well, there)
+		if registered := len(s.Services()) == 1; registered != healthy {
+			t.Errorf("its check passes: %v; it is there: %v", healthy, registered)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"praetor/catalog"
 )
 
-func TestAReloadRestartsOnlyTheTTLsThatChanged(t *testing.T) {
+func TestReloadRestartsOnlyChangedTTLs(t *testing.T) {
 	ttl := func(id string, d time.Duration) Check {
 		return Check{ID: id, Status: catalog.Passing, Probe: Probe{Kind: KindTTL, TTL: d}}
 	}

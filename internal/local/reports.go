@@ -48,7 +48,7 @@ func (s *State) RestoreReports(now time.Duration, list []Report) {
 		if c == nil || c.def.Probe.Kind != KindTTL || !validStatus(r.Status) {
 			continue
 		}
-		s.settle(now, c, r.Status, r.Output)
+		s.setStatus(now, c, r.Status, r.Output)
 		c.initial, c.run.hasResult = r.Initial, !r.Initial // the catalog may hold a report that a crash has lost here
 		c.timers.expire = never
 		if !r.Expired {

@@ -35,7 +35,7 @@ func TestScripts(t *testing.T) {
 				if err := verb(h, c); err != nil {
 					return h.output() + "error: " + err.Error()
 				}
-				if err := h.state.check(); err != nil {
+				if err := h.state.checkInvariants(); err != nil {
 					t.Errorf("%s: %v", c.Pos, err)
 				}
 				return h.output()
@@ -51,33 +51,33 @@ var verbs = map[string]func(*harness, script.Command) error{
 		h.start(Config{OutputDelay: c.Duration("delay", 0), OutputMax: c.Int("most", 0), DiscardOutput: c.Has("discard")})
 		return nil
 	},
-	"service":        func(h *harness, c script.Command) error { return define(h, c, false) },
-	"replace-checks": func(h *harness, c script.Command) error { return define(h, c, true) },
+	"service":        func(h *harness, c script.Command) error { return addService(h, c, false) },
+	"replace-checks": func(h *harness, c script.Command) error { return addService(h, c, true) },
 	"check": func(h *harness, c script.Command) error {
-		err := h.state.AddCheck(h.now, checkOf(c))
-		h.settle()
+		err := h.state.AddCheck(h.now, parseCheck(c))
+		h.applyEffects()
 		return err
 	},
 	"files": func(h *harness, c script.Command) error { return reload(h, c) },
 	"remove-service": func(h *harness, c script.Command) error {
-		defer h.settle()
+		defer h.applyEffects()
 		return h.state.RemoveService(h.now, c.Arg(0))
 	},
 	"remove-check": func(h *harness, c script.Command) error {
-		defer h.settle()
+		defer h.applyEffects()
 		return h.state.RemoveCheck(h.now, c.Arg(0))
 	},
 	"result": func(h *harness, c script.Command) error {
-		defer h.settle()
+		defer h.applyEffects()
 		return h.state.SetCheck(h.now, c.Arg(0), c.Arg(1), c.Arg(2))
 	},
 	"report": func(h *harness, c script.Command) error {
-		defer h.settle()
+		defer h.applyEffects()
 		return h.state.Report(h.now, c.Arg(0), c.Arg(1), c.Arg(2))
 	},
 	"maintenance": func(h *harness, c script.Command) error {
-		defer h.settle()
-		return h.state.Maintenance(h.now, c.Arg(1), c.Arg(0) == "on", c.Named["reason"])
+		defer h.applyEffects()
+		return h.state.SetMaintenance(h.now, c.Arg(1), c.Arg(0) == "on", c.Named["reason"])
 	},
 	"run": func(h *harness, c script.Command) error {
 		d, err := time.ParseDuration(c.Arg(0))
@@ -91,21 +91,21 @@ var verbs = map[string]func(*harness, script.Command) error{
 		return nil
 	},
 	"hold":    func(h *harness, c script.Command) error { h.hold = true; return nil },
-	"release": func(h *harness, c script.Command) error { h.hold = false; h.settle(); return nil },
+	"release": func(h *harness, c script.Command) error { h.hold = false; h.applyEffects(); return nil },
 	"answer": func(h *harness, c script.Command) error {
-		h.answer()
-		h.settle()
+		h.completeCall()
+		h.applyEffects()
 		return nil
 	},
-	"sync":         func(h *harness, c script.Command) error { h.state.SyncSoon(h.now, 0); h.settle(); return nil },
+	"sync":         func(h *harness, c script.Command) error { h.state.SyncSoon(h.now, 0); h.applyEffects(); return nil },
 	"cluster-size": func(h *harness, c script.Command) error { h.state.SetClusterSize(c.Int("nodes", 0)); return nil },
 	"wipe":         func(h *harness, c script.Command) error { h.catalog.wipe(); return nil },
-	"plant":        plant,
+	"plant":        writeCatalog,
 	"node": func(h *harness, c script.Command) error {
 		n := h.state.cfg.Node
 		n.Meta = map[string]string{"rack": c.Named["rack"]}
 		h.state.SetNode(n)
-		h.settle()
+		h.applyEffects()
 		return nil
 	},
 	"catalog": func(h *harness, c script.Command) error {
@@ -115,37 +115,37 @@ var verbs = map[string]func(*harness, script.Command) error{
 		for _, id := range sortedKeys(h.catalog.checks) {
 			fmt.Fprintf(&h.log, "check %s\n", describeCheck(h.catalog.checks[id]))
 		}
-		if d := h.disagreement(); d != "" {
+		if d := h.diff(); d != "" {
 			fmt.Fprintln(&h.log, "the agent does not agree")
 		}
 		return nil
 	},
 	"agent": func(h *harness, c script.Command) error {
 		for _, s := range h.state.Services() {
-			fmt.Fprintf(&h.log, "service %s (%v, %s)%s\n", describeService(s.Service), s.Source, h.state.Health(s.Service.ID), synced(s.Synced))
+			fmt.Fprintf(&h.log, "service %s (%v, %s)%s\n", describeService(s.Service), s.Source, h.state.Health(s.Service.ID), syncSuffix(s.Synced))
 		}
 		for _, k := range h.state.Checks() {
-			fmt.Fprintf(&h.log, "check %s (%v)%s\n", describeCheck(k.Check), k.Definition.Source, synced(k.Synced))
+			fmt.Fprintf(&h.log, "check %s (%v)%s\n", describeCheck(k.Check), k.Definition.Source, syncSuffix(k.Synced))
 		}
 		return nil
 	},
 }
 
-func synced(yes bool) string {
-	if yes {
+func syncSuffix(synced bool) string {
+	if synced {
 		return ""
 	}
 	return " not synced"
 }
 
-func serviceOf(c script.Command) Service {
+func parseService(c script.Command) Service {
 	def := Service{Spec: catalog.Service{ID: c.Arg(0), Service: c.Arg(0), Port: c.Int("port", 80), EnableTagOverride: c.Has("override")}}
 	if c.Has("tags") {
 		def.Spec.Tags = strings.Split(c.Named["tags"], ",")
 	}
 	for line := range strings.SplitSeq(c.Input, "\n") {
 		if line != "" {
-			def.Checks = append(def.Checks, checkOf(commandOf(line)))
+			def.Checks = append(def.Checks, parseCheck(parseCommand(line)))
 		}
 	}
 	if c.Named["from"] == "file" {
@@ -154,13 +154,13 @@ func serviceOf(c script.Command) Service {
 	return def
 }
 
-func define(h *harness, c script.Command, replace bool) error {
-	defer h.settle()
-	return h.state.AddService(h.now, serviceOf(c), replace)
+func addService(h *harness, c script.Command, replace bool) error {
+	defer h.applyEffects()
+	return h.state.AddService(h.now, parseService(c), replace)
 }
 
-// commandOf reads a line of input as if it were the command "check".
-func commandOf(line string) script.Command {
+// parseCommand reads a line of input as if it were the command "check".
+func parseCommand(line string) script.Command {
 	c := script.Command{Named: map[string]string{}}
 	for _, word := range strings.Fields(line) {
 		if k, v, ok := strings.Cut(word, "="); ok {
@@ -172,7 +172,7 @@ func commandOf(line string) script.Command {
 	return c
 }
 
-func checkOf(c script.Command) Check {
+func parseCheck(c script.Command) Check {
 	def := Check{
 		ID: c.Arg(0), ServiceID: c.Named["service"], Status: c.Named["status"],
 		Probe: Probe{Kind: Kind(c.Arg(1)), Target: c.Named["of"], TTL: c.Duration("ttl", 0), Interval: c.Duration("every", 0)},
@@ -198,21 +198,21 @@ func reload(h *harness, c script.Command) error {
 	var checks []Check
 	for line := range strings.SplitSeq(c.Input, "\n") {
 		if rest, ok := strings.CutPrefix(line, "check "); ok {
-			checks = append(checks, checkOf(commandOf(rest)))
+			checks = append(checks, parseCheck(parseCommand(rest)))
 		} else if line != "" {
-			services = append(services, serviceOf(commandOf(line)))
+			services = append(services, parseService(parseCommand(line)))
 		}
 	}
 	for _, err := range h.state.Replace(h.now, services, checks) {
-		h.say("%v", err)
+		h.logf("%v", err)
 	}
-	h.settle()
+	h.applyEffects()
 	return nil
 }
 
-// plant writes into the catalog behind the agent's back: "service ID port=
+// writeCatalog writes into the catalog behind the agent's back: "service ID port=
 // tags=" or "check ID status= service=" or "node id=".
-func plant(h *harness, c script.Command) error {
+func writeCatalog(h *harness, c script.Command) error {
 	if h.catalog.node == nil {
 		h.catalog.node = &h.state.cfg.Node
 	}

@@ -41,9 +41,9 @@ func (s *State) Checks() []CheckState {
 	return out
 }
 
-// Edition returns a number that changes whenever the result of Services
+// ServicesVersion returns a number that changes whenever the result of Services
 // changes. Whether a service is synced does not count.
-func (s *State) Edition() uint64 { return s.edition }
+func (s *State) ServicesVersion() uint64 { return s.servicesVersion }
 
 // RemovedChecks returns the IDs of the checks that were removed since its last
 // call and have not been added again. The caller deletes the definitions that

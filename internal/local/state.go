@@ -32,15 +32,15 @@ type Config struct {
 // State holds what the catalog must hold of this node, and what the agent knows
 // about how far the catalog agrees. A State is not safe for concurrent use.
 type State struct {
-	cfg      Config
-	services map[string]*service
-	checks   map[string]*check
-	node     record
-	indexes  indexes
-	edition  uint64          // see Edition
-	removed  map[string]bool // IDs of checks; see RemovedChecks
-	sync     progress
-	out      Effects
+	cfg             Config
+	services        map[string]*service
+	checks          map[string]*check
+	node            record
+	indexes         indexes
+	servicesVersion uint64          // see Edition
+	removed         map[string]bool // IDs of checks; see RemovedChecks
+	sync            syncState
+	out             Effects
 
 	reportsDue bool // see TakeReportsDue
 }
@@ -53,7 +53,7 @@ type record struct {
 	gone   bool   // removed here; the record stays until the catalog has removed the item too
 }
 
-func (r *record) change() { r.gen++; r.synced = false }
+func (r *record) markDirty() { r.gen++; r.synced = false }
 
 type service struct {
 	record
@@ -65,16 +65,16 @@ type service struct {
 type check struct {
 	record
 	position
-	moved        bool // the catalog may hold it under another service
-	keepStatus   bool // keep the status from the definition, whatever the catalog holds
-	initial      bool // a TTL check is passing or warning only because its definition says so
-	def          Check
-	status       string // after the thresholds of the policy were applied
-	output       string
-	run          resultCounts
-	timers       timers
-	critical     time.Duration // when the check turned critical, or never
-	startPending bool          // the driver has not yet been told to start it
+	moved         bool // the catalog may hold it under another service
+	keepStatus    bool // keep the status from the definition, whatever the catalog holds
+	initial       bool // a TTL check is passing or warning only because its definition says so
+	def           Check
+	status        string // after the thresholds of the policy were applied
+	output        string
+	run           resultCounts
+	timers        timers
+	criticalSince time.Duration // when the check turned critical, or never
+	startPending  bool          // the driver has not yet been told to start it
 }
 
 // resultCounts summarizes the results so far.
@@ -109,7 +109,7 @@ func New(now time.Duration, c Config) *State {
 		node:     record{gen: 1},
 		indexes:  newIndexes(),
 		removed:  map[string]bool{},
-		sync:     progress{nextFull: now, soon: never, retryAt: now, scale: 1},
+		sync:     syncState{nextFull: now, requestedAt: never, retryAt: now, scale: 1},
 	}
 	if c.Unreadable == nil {
 		s.cfg.Unreadable = func(string) bool { return false }
@@ -148,7 +148,7 @@ type Event struct {
 // Effects returns what has become due since its last call. The driver calls it
 // after every event.
 func (s *State) Effects(now time.Duration) Effects {
-	s.out.Calls = s.next(now)
+	s.out.Calls = s.nextCalls(now)
 	e := s.out
 	for _, def := range e.Start {
 		s.checks[def.ID].startPending = false
@@ -157,7 +157,7 @@ func (s *State) Effects(now time.Duration) Effects {
 	return e
 }
 
-func (s *State) event(k EventKind, id, format string, args ...any) {
+func (s *State) emitEvent(k EventKind, id, format string, args ...any) {
 	s.out.Events = append(s.out.Events, Event{Kind: k, ID: id, Text: fmt.Sprintf(format, args...)})
 }
 
@@ -165,7 +165,7 @@ func (s *State) event(k EventKind, id, format string, args ...any) {
 func (s *State) SetNode(node catalog.Node) {
 	if !sameNode(&s.cfg.Node, &node) {
 		s.cfg.Node = node
-		s.node.change()
+		s.node.markDirty()
 		s.indexNode()
 	}
 }
@@ -186,12 +186,12 @@ func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) e
 		return err
 	}
 	id := def.Spec.ID
-	fresh := 0
+	newChecks := 0
 	for _, c := range def.Checks {
 		if s.checks[c.ID] == nil {
-			fresh++
+			newChecks++
 		}
-		if err := s.idTaken(&c); err != nil {
+		if err := s.checkIDAvailable(&c); err != nil {
 			return fmt.Errorf("service %q: %w", id, err)
 		}
 	}
@@ -199,7 +199,7 @@ func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) e
 	switch {
 	case svc == nil && len(s.services) >= MaxServices:
 		return fmt.Errorf("service %q: this agent has %d services, which is the most", id, MaxServices)
-	case len(s.checks)+fresh > MaxChecks:
+	case len(s.checks)+newChecks > MaxChecks:
 		return fmt.Errorf("service %q: its checks are more than the %d that an agent takes", id, MaxChecks)
 	}
 	if svc == nil {
@@ -207,13 +207,13 @@ func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) e
 		s.services[id] = svc
 	}
 	if svc.gen == 0 || svc.gone || !sameService(&svc.spec, &def.Spec) {
-		svc.change()
-		s.edition++
+		svc.markDirty()
+		s.servicesVersion++
 		s.indexes.touched[id] = true
 	}
 	if svc.token != def.Token { // the old one may have been refused
 		svc.token = def.Token
-		svc.change()
+		svc.markDirty()
 	}
 	svc.spec, svc.source, svc.gone = cloneService(def.Spec), def.Source, false
 	s.indexService(svc)
@@ -231,8 +231,8 @@ func (s *State) AddService(now time.Duration, def Service, replaceChecks bool) e
 // Maintenance checks stay as well.
 func (s *State) removeOtherChecks(serviceID string, keep []Check) {
 	for _, c := range s.checksOf(serviceID) {
-		named := slices.ContainsFunc(keep, func(k Check) bool { return k.ID == c.def.ID })
-		if !named && c.def.Probe.Kind != KindMaintenance {
+		listed := slices.ContainsFunc(keep, func(k Check) bool { return k.ID == c.def.ID })
+		if !listed && c.def.Probe.Kind != KindMaintenance {
 			s.dropCheck(c)
 		}
 	}
@@ -251,9 +251,9 @@ func (s *State) RemoveService(now time.Duration, id string) error {
 	case svc == nil:
 		return &UnknownError{What: "service", ID: id}
 	}
-	svc.change()
+	svc.markDirty()
 	svc.gone = true
-	s.edition++
+	s.servicesVersion++
 	s.indexes.touched[id] = true
 	s.indexService(svc)
 	for _, c := range s.checksOf(id) {
@@ -263,11 +263,11 @@ func (s *State) RemoveService(now time.Duration, id string) error {
 	return nil
 }
 
-// idTaken returns an error if a check of another owner has the same ID.
+// checkIDAvailable returns an error if a check of another owner has the same ID.
 // Replacing that check would leave its service without one. If both definitions
 // come from files, the check may change its owner, because the files define
 // each ID only once.
-func (s *State) idTaken(def *Check) error {
+func (s *State) checkIDAvailable(def *Check) error {
 	c := s.liveCheck(def.ID)
 	if c == nil || c.def.ServiceID == def.ServiceID || c.def.Source == FromFile && def.Source == FromFile {
 		return nil
@@ -285,7 +285,7 @@ func (s *State) idTaken(def *Check) error {
 func (s *State) AddCheck(now time.Duration, def Check) error {
 	def, _, err := def.Normalized()
 	if err == nil {
-		err = s.idTaken(&def)
+		err = s.checkIDAvailable(&def)
 	}
 	switch {
 	case err != nil:
@@ -315,10 +315,10 @@ func (s *State) RemoveCheck(now time.Duration, id string) error {
 // putCheck adds or changes a check whose definition is valid.
 func (s *State) putCheck(now time.Duration, def Check) {
 	c := s.checks[def.ID]
-	known := c != nil && !c.gone && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable) // a repaired check starts anew
-	if !known {
+	exists := c != nil && !c.gone && (c.def.Probe.Kind != KindUnusable || def.Probe.Kind == KindUnusable) // a repaired check starts anew
+	if !exists {
 		old := c
-		c = &check{status: catalog.Critical, critical: never, timers: timers{never, never, never}}
+		c = &check{status: catalog.Critical, criticalSince: never, timers: timers{never, never, never}}
 		if old != nil {
 			c.gen, c.moved, c.def.ServiceID = old.gen, old.moved, old.def.ServiceID
 			s.unindex(old)
@@ -331,7 +331,7 @@ func (s *State) putCheck(now time.Duration, def Check) {
 		}
 		s.checks[def.ID] = c
 	}
-	unchanged := known && reflect.DeepEqual(c.def, def)
+	unchanged := exists && reflect.DeepEqual(c.def, def)
 	// Registering a TTL check again restarts its TTL: some clients send no
 	// other heartbeat.
 	switch {
@@ -341,33 +341,33 @@ func (s *State) putCheck(now time.Duration, def Check) {
 	default:
 		c.timers.expire = now + def.Probe.TTL
 	}
-	s.setInitial(c, def.Probe.Kind == KindTTL && c.status != catalog.Critical && (!known || c.initial))
+	s.setInitial(c, def.Probe.Kind == KindTTL && c.status != catalog.Critical && (!exists || c.initial))
 	if !unchanged {
-		s.redefine(now, c, def, known)
+		s.setDefinition(now, c, def, exists)
 	}
 	if def.Probe.Kind == KindUnusable {
-		s.settle(now, c, catalog.Critical, def.Probe.Target)
+		s.setStatus(now, c, catalog.Critical, def.Probe.Target)
 	}
 	s.indexCheck(c)
 }
 
-// redefine gives a check its definition. known is false for a new check.
-func (s *State) redefine(now time.Duration, c *check, def Check, known bool) {
-	sameProbe := known && reflect.DeepEqual(c.def.Probe, def.Probe)
-	if !known || !sameRegistration(&c.def, &def) || c.def.Token != def.Token {
-		c.change()
+// setDefinition gives a check its definition. known is false for a new check.
+func (s *State) setDefinition(now time.Duration, c *check, def Check, exists bool) {
+	sameProbe := exists && reflect.DeepEqual(c.def.Probe, def.Probe)
+	if !exists || !sameRegistration(&c.def, &def) || c.def.Token != def.Token {
+		c.markDirty()
 	}
-	if known && !sameProbe {
-		s.stopRuns(c)
+	if exists && !sameProbe {
+		s.stopProbe(c)
 	}
 	if def.Probe.Kind.Active() && !sameProbe {
 		s.out.Start, c.startPending = append(s.out.Start, def), true
 	}
 	c.moved = c.moved || c.gen > 1 && c.def.ServiceID != def.ServiceID
-	s.touch(c) // for the aliases of its old service
+	s.invalidateAliases(c) // for the aliases of its old service
 	c.def = def
-	s.touch(c)
-	s.watchReap(now, c)
+	s.invalidateAliases(c)
+	s.updateReapTimer(now, c)
 }
 
 // dropCheck marks a check as removed.
@@ -375,18 +375,18 @@ func (s *State) dropCheck(c *check) {
 	if c.gone {
 		return
 	}
-	s.touch(c)
-	c.change()
+	s.invalidateAliases(c)
+	c.markDirty()
 	c.gone = true
 	c.timers = timers{never, never, never}
-	s.stopRuns(c)
+	s.stopProbe(c)
 	s.removed[c.def.ID] = true
 	s.indexCheck(c)
 }
 
-// stopRuns stops the runs of a check. If the driver has not yet been told to
+// stopProbe stops the runs of a check. If the driver has not yet been told to
 // start them, it will not be.
-func (s *State) stopRuns(c *check) {
+func (s *State) stopProbe(c *check) {
 	if c.def.Probe.Kind.Active() {
 		if c.startPending {
 			s.out.Start = slices.DeleteFunc(s.out.Start, func(d Check) bool { return d.ID == c.def.ID })

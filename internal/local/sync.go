@@ -48,30 +48,30 @@ const (
 	maxCalls   = 16               // calls at the same time
 )
 
-// lateWrite is how long a failed write may still take effect. Its connection
+// lateWriteWindow is how long a failed write may still take effect. Its connection
 // may only be slow, or the server that has the write may be looking for a
 // leader. A late write would undo what was written after it. The same holds for
 // the last write before a restart of the agent.
-const lateWrite = 20 * time.Second
+const lateWriteWindow = 20 * time.Second
 
-// progress is the state of the synchronization with the catalog.
-type progress struct {
+// syncState is the state of the synchronization with the catalog.
+type syncState struct {
 	lastID         CallID
-	pending        []*write      // the calls that are under way
-	fetched        bool          // a full sync has succeeded
-	nameTaken      bool          // another node has this node's name in the catalog; the entries there are its own
-	nextFull       time.Duration // when the next full sync is due
-	soon           time.Duration // when SyncSoon wants a full sync, or never; an earlier one does not count
-	retryAt        time.Duration // make no call before this time
-	failures       int           // in a row
-	lateWriteUntil time.Duration // until then, a failed write may still take effect
-	cursor         string        // the row at which writing continues after a failure
-	scale          int           // factor for the interval between full syncs
+	pending        []*pendingCall // the calls that are under way
+	fetched        bool           // a full sync has succeeded
+	nameTaken      bool           // another node has this node's name in the catalog; the entries there are its own
+	nextFull       time.Duration  // when the next full sync is due
+	requestedAt    time.Duration  // when SyncSoon wants a full sync, or never; an earlier one does not count
+	retryAt        time.Duration  // make no call before this time
+	failures       int            // in a row
+	lateWriteUntil time.Duration  // until then, a failed write may still take effect
+	cursor         string         // the row at which writing continues after a failure
+	scale          int            // factor for the interval between full syncs
 }
 
-// write records which items a call carries, each with its generation at that
+// pendingCall records which items a call carries, each with its generation at that
 // time.
-type write struct {
+type pendingCall struct {
 	id      CallID
 	kind    CallKind
 	group   string
@@ -89,11 +89,11 @@ func (s *State) SetClusterSize(nodes int) {
 
 // SyncSoon asks for a full sync at a random time within the given duration. It
 // is for a node that the others believed to be gone: the catalog may have lost
-// its entries. See [AfterReturn].
+// its entries. See [RejoinSyncWindow].
 func (s *State) SyncSoon(now, within time.Duration) {
 	p := &s.sync
-	p.soon = min(p.soon, now+s.randomUpTo(within))
-	p.nextFull = min(p.nextFull, p.soon)
+	p.requestedAt = min(p.requestedAt, now+s.randomUpTo(within))
+	p.nextFull = min(p.nextFull, p.requestedAt)
 }
 
 // Syncing reports whether a change of a service or its checks is on its way to
@@ -105,54 +105,54 @@ func (s *State) Syncing(serviceID string) bool {
 	return false
 }
 
-// AfterReturn is the time within which a node checks its entries in the catalog
+// RejoinSyncWindow is the time within which a node checks its entries in the catalog
 // after it has refuted a report that it was gone. The nodes that a partition
 // had cut off thus do not all ask at once.
-const AfterReturn = 10 * time.Second
+const RejoinSyncWindow = 10 * time.Second
 
-// next returns the calls to make now. There are none while others are under
+// nextCalls returns the calls to make now. There are none while others are under
 // way.
 //
 // Items are grouped by service. The group "" is the node with its own checks.
 // One call carries what one group needs. After a failure, the groups behind the
 // failed one come first, so that a registration that the servers refuse does
 // not hold up the others.
-func (s *State) next(now time.Duration) []Call {
+func (s *State) nextCalls(now time.Duration) []Call {
 	p := &s.sync
 	if len(p.pending) > 0 || now < p.retryAt {
 		return nil
 	}
 	if now >= p.nextFull {
-		if now >= p.soon {
-			p.soon = never
+		if now >= p.requestedAt {
+			p.requestedAt = never
 		}
-		return []Call{s.begin(Call{Kind: Fetch}, write{kind: Fetch})}
+		return []Call{s.startCall(Call{Kind: Fetch}, pendingCall{kind: Fetch})}
 	}
 	if p.nameTaken {
-		s.forgetRemoved()
+		s.purgeRemoved()
 	}
-	return s.writes()
+	return s.nextWrites()
 }
 
-// writes returns the calls for the next groups that are not synced. Only
+// nextWrites returns the calls for the next groups that are not synced. Only
 // registrations of services are made at the same time, because they do not
 // depend on each other. The node must be written before its services. A
 // deregistration is made alone, because the catalog may hold the removed check
 // under another service.
-func (s *State) writes() (calls []Call) {
+func (s *State) nextWrites() (calls []Call) {
 	p := &s.sync
 	for from := p.cursor; len(calls) < maxCalls; {
 		group, ok := s.indexes.nextGroup(from)
-		if !ok || len(calls) > 0 && (group == "" || p.writing(group)) {
+		if !ok || len(calls) > 0 && (group == "" || p.hasPending(group)) {
 			break
 		}
-		c, w := s.build(group)
-		alone := group == "" || w.node > 0 || w.kind == Deregister
-		if alone && len(calls) > 0 {
+		c, w := s.buildCall(group)
+		exclusive := group == "" || w.node > 0 || w.kind == Deregister
+		if exclusive && len(calls) > 0 {
 			break
 		}
-		calls = append(calls, s.begin(c, w))
-		if alone {
+		calls = append(calls, s.startCall(c, w))
+		if exclusive {
 			break
 		}
 		from = afterGroup(group)
@@ -163,15 +163,15 @@ func (s *State) writes() (calls []Call) {
 // afterGroup returns a row that sorts after all rows of the group.
 func afterGroup(group string) string { return group + "\x01" }
 
-// writing reports whether a call for the group is under way.
-func (p *progress) writing(group string) bool {
-	return slices.ContainsFunc(p.pending, func(w *write) bool { return w.group == group })
+// hasPending reports whether a call for the group is under way.
+func (p *syncState) hasPending(group string) bool {
+	return slices.ContainsFunc(p.pending, func(w *pendingCall) bool { return w.group == group })
 }
 
 // finish removes a call from those under way and returns its write. It returns
 // nil if there is no such call.
-func (p *progress) finish(id CallID, fetch bool) *write {
-	i := slices.IndexFunc(p.pending, func(w *write) bool { return w.id == id && (w.kind == Fetch) == fetch })
+func (p *syncState) finish(id CallID, fetch bool) *pendingCall {
+	i := slices.IndexFunc(p.pending, func(w *pendingCall) bool { return w.id == id && (w.kind == Fetch) == fetch })
 	if i < 0 {
 		return nil
 	}
@@ -180,16 +180,16 @@ func (p *progress) finish(id CallID, fetch bool) *write {
 	return w
 }
 
-func (s *State) begin(c Call, w write) Call {
+func (s *State) startCall(c Call, w pendingCall) Call {
 	s.sync.lastID++
 	c.ID, w.id = s.sync.lastID, s.sync.lastID
 	s.sync.pending = append(s.sync.pending, &w)
 	return c
 }
 
-// forgetRemoved deletes the records of removed items without a write. The
+// purgeRemoved deletes the records of removed items without a write. The
 // catalog has nothing of this node.
-func (s *State) forgetRemoved() {
+func (s *State) purgeRemoved() {
 	for row := range s.indexes.unsynced.All("", nil) { // removed items are among them
 		service, id, _ := strings.Cut(row, radix.Separator)
 		if c := s.checks[id]; c != nil && c.gone {
@@ -200,11 +200,11 @@ func (s *State) forgetRemoved() {
 	}
 }
 
-// build returns the next call for a group that is not synced. Removals come
+// buildCall returns the next call for a group that is not synced. Removals come
 // first, then one registration with everything else.
-func (s *State) build(group string) (Call, write) {
+func (s *State) buildCall(group string) (Call, pendingCall) {
 	svc := s.services[group]
-	w := write{kind: Deregister, group: group, checks: map[string]uint64{}}
+	w := pendingCall{kind: Deregister, group: group, checks: map[string]uint64{}}
 	unsynced := s.indexes.unsyncedChecks(group)
 	if svc != nil && svc.gone {
 		w.service = svc.gen
@@ -252,11 +252,11 @@ func (s *State) Done(now time.Duration, id CallID, err error) {
 		return
 	}
 	if err != nil {
-		s.failed(now, w, err)
+		s.handleFailure(now, w, err)
 		return
 	}
 	if now >= s.sync.retryAt { // no call made at the same time has failed
-		s.recovered()
+		s.resetFailures()
 		s.sync.cursor = ""
 	}
 	if w.node == s.node.gen {
@@ -284,14 +284,14 @@ func (s *State) Done(now time.Duration, id CallID, err error) {
 	}
 }
 
-// failed schedules another attempt after a full sync. The sync is needed
+// handleFailure schedules another attempt after a full sync. The sync is needed
 // because the catalog may hold less than this agent believes, and because a
 // failed write may have happened all the same. If several calls made at the
 // same time fail, only the first failure counts.
-func (s *State) failed(now time.Duration, w *write, err error) {
+func (s *State) handleFailure(now time.Duration, w *pendingCall, err error) {
 	p := &s.sync
 	if w.kind != Fetch {
-		p.lateWriteUntil = now + lateWrite
+		p.lateWriteUntil = now + lateWriteWindow
 	}
 	if now < p.retryAt {
 		return
@@ -300,24 +300,24 @@ func (s *State) failed(now time.Duration, w *write, err error) {
 	p.failures++
 	p.retryAt = now + delay/2 + s.randomUpTo(delay/2)
 	p.nextFull = min(p.nextFull, p.retryAt)
-	failsSync.Hit()
-	what := "read this node's registrations"
+	traceSyncFailed.Hit()
+	action := "read this node's registrations"
 	switch w.kind {
 	case Register, Deregister:
 		p.cursor = afterGroup(w.group)
-		what = "sync service " + w.group
+		action = "sync service " + w.group
 		if w.group == "" {
-			what = "sync the node and its checks"
+			action = "sync the node and its checks"
 		}
 	}
-	s.event(SyncError, w.group, "could not %s: %v; next attempt in %v", what, err, (p.retryAt - now).Round(time.Millisecond))
+	s.emitEvent(SyncError, w.group, "could not %s: %v; next attempt in %v", action, err, (p.retryAt - now).Round(time.Millisecond))
 }
 
-// recovered ends a series of failures.
-func (s *State) recovered() {
+// resetFailures ends a series of failures.
+func (s *State) resetFailures() {
 	if s.sync.failures > 0 {
 		s.sync.failures = 0
-		s.event(SyncOK, "", "the catalog answers again")
+		s.emitEvent(SyncOK, "", "the catalog answers again")
 	}
 }
 

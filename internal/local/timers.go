@@ -19,9 +19,9 @@ func (s *State) Deadline() time.Duration {
 	return min(due, s.indexes.timers.next())
 }
 
-// frozenAfter is the delay of a timer from which the agent concludes that it
+// pauseThreshold is the delay of a timer from which the agent concludes that it
 // stood still: its process was stopped, or its container paused.
-const frozenAfter = 5 * time.Second
+const pauseThreshold = 5 * time.Second
 
 // Tick does what is due now:
 //
@@ -32,21 +32,21 @@ const frozenAfter = 5 * time.Second
 // If the agent stood still, no result could arrive. Each check then first gets
 // the time for another one.
 func (s *State) Tick(now time.Duration) {
-	stoodStill := now-s.indexes.timers.next() > frozenAfter
+	wasPaused := now-s.indexes.timers.next() > pauseThreshold
 	due := s.indexes.timers.dueBy(now)
 	for _, c := range due {
-		if stoodStill {
-			c.timers.restart(now, c.nextResult())
+		if wasPaused {
+			c.timers.restart(now, c.resultTimeout())
 		}
 		if c.timers.expire <= now {
-			expiresTTL.Hit()
+			traceTTLExpired.Hit()
 			s.setInitial(c, false)
 			c.timers.expire = never
-			s.settle(now, c, catalog.Critical, expired(c.output))
+			s.setStatus(now, c, catalog.Critical, expiredOutput(c.output))
 		}
 		if c.timers.flush <= now {
 			c.timers.flush = never
-			c.change()
+			c.markDirty()
 		}
 		s.indexCheck(c)
 	}
@@ -54,9 +54,9 @@ func (s *State) Tick(now time.Duration) {
 		if c.gone || c.timers.reap > now {
 			continue // an earlier check of the same service has removed it
 		}
-		deregisters.Hit()
+		traceCriticalDeregistered.Hit()
 		svc := c.def.ServiceID
-		s.event(Reaped, svc, "service %s is deregistered: its check %s was critical for %v", svc, c.def.ID, c.def.Policy.DeregisterAfter)
+		s.emitEvent(Reaped, svc, "service %s is deregistered: its check %s was critical for %v", svc, c.def.ID, c.def.Policy.DeregisterAfter)
 		s.RemoveService(now, svc)
 	}
 	s.updateAliases(now)
@@ -64,15 +64,15 @@ func (s *State) Tick(now time.Duration) {
 
 // restart restarts the timers that are due, except the one for the output.
 func (t *timers) restart(now, after time.Duration) {
-	for _, at := range []*time.Duration{&t.expire, &t.reap} {
-		if *at <= now {
-			*at = now + after
+	for _, deadline := range []*time.Duration{&t.expire, &t.reap} {
+		if *deadline <= now {
+			*deadline = now + after
 		}
 	}
 }
 
-// nextResult returns how long the next result of a healthy check may take.
-func (c *check) nextResult() time.Duration {
+// resultTimeout returns how long the next result of a healthy check may take.
+func (c *check) resultTimeout() time.Duration {
 	p := &c.def.Probe
 	if p.Kind == KindTTL {
 		return p.TTL
@@ -80,8 +80,8 @@ func (c *check) nextResult() time.Duration {
 	return max(p.Interval+p.Timeout, time.Minute) // an alias check may follow checks with a longer interval
 }
 
-// expired returns the output of a TTL check that received no report in time.
-func expired(last string) string {
+// expiredOutput returns the output of a TTL check that received no report in time.
+func expiredOutput(last string) string {
 	const text = "TTL expired"
 	switch {
 	case last == "":

@@ -19,15 +19,15 @@ func (s *State) Token(serviceID, checkID string) (secret string, source Source) 
 	return secret, source
 }
 
-// Refused takes the answer to a write whose token lacks a right. That does not
+// Denied takes the answer to a write whose token lacks a right. That does not
 // pass in a second, and a pause would hold up the other services. So the write
 // counts as done, until the next full sync finds the difference.
-func (s *State) Refused(now time.Duration, id CallID, err error) {
+func (s *State) Denied(now time.Duration, id CallID, err error) {
 	if s.sync.nameTaken { // a success would mean that the name is ours
 		s.Done(now, id, err)
 		return
 	}
-	s.event(SyncError, "", "the catalog refuses a change, until the token has the right: %v", err)
+	s.emitEvent(SyncError, "", "the catalog refuses a change, until the token has the right: %v", err)
 	s.Done(now, id, nil)
 }
 

@@ -7,7 +7,7 @@ import (
 	"praetor/catalog"
 )
 
-func TestARemovalOutlastsASyncThatMayNotReadTheService(t *testing.T) {
+func TestRemovalIsWrittenAfterPartialFetch(t *testing.T) {
 	s := New(0, Config{Node: catalog.Node{Node: "n1"}, Rand: rand.New(rand.NewPCG(1, 1))})
 	if err := s.AddService(0, Service{Spec: catalog.Service{Service: "web"}}, false); err != nil {
 		t.Fatal(err)

@@ -14,35 +14,35 @@ func serverMember(name, ip string, st swim.State) swim.Member {
 	}
 }
 
-func TestAClientListsFailedServersLast(t *testing.T) {
-	ms := []swim.Member{
+func TestClientListsFailedServersLast(t *testing.T) {
+	members := []swim.Member{
 		serverMember("n1", "10.0.0.1", swim.Alive), serverMember("n2", "10.0.0.2", swim.Suspect), serverMember("n3", "10.0.0.3", swim.Alive),
 		serverMember("n4", "10.0.0.4", swim.Dead), {Name: "a1", Tags: ClientTags("dc1", "x")},
 	}
 	var l ServerList
-	l.Update(ms, "dc1", "some client")
+	l.Update(members, "dc1", "some client")
 	if n := len(l.Addrs()); n != 3 {
 		t.Fatalf("knows %d servers, want the 3 that live: %v", n, l.Addrs())
 	}
 	for i, s := range l.Servers() {
-		if failed := s.Addr.Addr() == ms[3].Addr.Addr(); s.Avoid != failed || failed != (i == 3) || len(l.Servers()) != 4 {
+		if failed := s.Addr.Addr() == members[3].Addr.Addr(); s.Avoid != failed || failed != (i == 3) || len(l.Servers()) != 4 {
 			t.Errorf("the servers are %v", l.Servers())
 		}
 	}
-	l.Update(ms, "dc2", "some client")
+	l.Update(members, "dc2", "some client")
 	if len(l.Addrs()) != 0 {
 		t.Errorf("there is no server in dc2, but the list is %v", l.Addrs())
 	}
 }
 
 func TestClientsSpreadOverTheServers(t *testing.T) {
-	ms := []swim.Member{
+	members := []swim.Member{
 		serverMember("n1", "10.0.0.1", swim.Alive), serverMember("n2", "10.0.0.2", swim.Alive), serverMember("n3", "10.0.0.3", swim.Alive),
 	}
 	firsts := map[netip.AddrPort]bool{}
 	for _, id := range []string{"a", "b", "c"} {
 		var l ServerList
-		l.Update(ms, "dc1", id)
+		l.Update(members, "dc1", id)
 		firsts[l.Addrs()[0]] = true
 	}
 	if len(firsts) != 3 {

@@ -44,9 +44,9 @@ type Agent struct {
 	Expect     int
 	Bootstrap  bool
 	Identity   // of a server; Cluster is 0 if it belongs to none yet
-	// SaysCluster is false on a server of the first release that has not restarted
+	// HasClusterTag is false on a server of the first release that has not restarted
 	// since it joined its cluster: it belongs to one, but does not say so.
-	SaysCluster bool
+	HasClusterTag bool
 }
 
 // AgentOf reads a member's tags. A missing or malformed tag gives a zero value.
@@ -55,7 +55,7 @@ func AgentOf(m swim.Member) Agent {
 		Server:     m.Tags[TagRole] == RoleServer,
 		Datacenter: m.Tags[TagDatacenter],
 		Build:      m.Tags[TagBuild],
-		Level:      readLevel(m.Tags[TagLevel]),
+		Level:      parseLevel(m.Tags[TagLevel]),
 		Bootstrap:  m.Tags[TagBootstrap] == "1",
 	}
 	if port, err := strconv.ParseUint(m.Tags[TagPort], 10, 16); err == nil {
@@ -67,7 +67,7 @@ func AgentOf(m swim.Member) Agent {
 	a.Turn, _ = strconv.ParseUint(m.Tags[TagTurn], 10, 64)
 	a.Expect, _ = strconv.Atoi(m.Tags[TagExpect])
 	if c, err := strconv.ParseUint(m.Tags[TagCluster], 16, 64); err == nil {
-		a.Cluster, a.SaysCluster = raft.ClusterID(c), true
+		a.Cluster, a.HasClusterTag = raft.ClusterID(c), true
 	}
 	if e, err := strconv.ParseUint(m.Tags[TagEpoch], 16, 64); err == nil {
 		a.Epoch = raft.Epoch(e)
@@ -94,8 +94,8 @@ func ServerTags(datacenter, build string, port int) map[string]string {
 	return map[string]string{TagRole: RoleServer, TagDatacenter: datacenter, TagBuild: build, TagPort: strconv.Itoa(port)}
 }
 
-// readLevel reads a TagLevel.
-func readLevel(tag string) state.Level {
+// parseLevel reads a TagLevel.
+func parseLevel(tag string) state.Level {
 	n, err := strconv.ParseUint(tag, 10, 8)
 	if err != nil {
 		return state.FirstLevel

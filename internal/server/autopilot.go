@@ -14,29 +14,29 @@ import (
 // autopilotState is what a leader remembers to manage the set of servers. A new
 // leader starts with nothing: it waits again for what it has not seen itself.
 type autopilotState struct {
-	watched  map[raft.NodeID]*watched
-	nextLook time.Duration
+	healthRecords   map[raft.NodeID]*healthRecord
+	nextHealthCheck time.Duration
 	// removed are servers that were removed although they are alive, and until when
 	// they are not added again.
 	removed map[raft.NodeID]time.Duration
 
-	step   string        // the change of the configuration that is due, in words; "": none is
-	wanted time.Duration // since when it is due
+	pendingStep  string        // the change of the configuration that is due, in words; "": none is
+	pendingSince time.Duration // since when it is due
 }
 
-func (c *autopilotState) begin(now time.Duration) {
-	clear(c.watched)
+func (c *autopilotState) reset(now time.Duration) {
+	clear(c.healthRecords)
 	clear(c.removed)
-	c.nextLook, c.step = now, ""
+	c.nextHealthCheck, c.pendingStep = now, ""
 }
 
-// goodbyeTime is how long a server that asked to be removed may take to leave
+// leaveGracePeriod is how long a server that asked to be removed may take to leave
 // gossip. A server that is alive after that has started again, so soon that
 // nobody saw it leave.
-const goodbyeTime = 15 * time.Second
+const leaveGracePeriod = 15 * time.Second
 
-// lookInterval is how often the leader checks the health of its servers.
-const lookInterval = 100 * time.Millisecond
+// healthCheckInterval is how often the leader checks the health of its servers.
+const healthCheckInterval = 100 * time.Millisecond
 
 // deadServerTimeout is how long a server must have failed before it is removed
 // without a replacement. A machine that reboots is back by then. A server that
@@ -51,60 +51,60 @@ const deadServerTimeout = 10 * time.Minute
 func (s *Server) reconcileVoters(now time.Duration) {
 	d := &s.duties
 	switch {
-	case d.nextLook <= now:
-		d.nextLook = now + lookInterval
+	case d.nextHealthCheck <= now:
+		d.nextHealthCheck = now + healthCheckInterval
 		s.checkIsolation(now)
-		s.handOverIfIsolated(now)
-		d.markDeferred()
+		s.transferIfIsolated(now)
+		d.requeueDeferred()
 		maps.DeleteFunc(d.removed, func(_ raft.NodeID, until time.Duration) bool {
-			d.members = d.members || until <= now
+			d.serversChanged = d.serversChanged || until <= now
 			return until <= now
 		})
-	case !d.members:
+	case !d.serversChanged:
 		return
 	}
-	next, what := s.stepByHealth(now)
-	if what == "" && d.members {
-		d.members = false
-		next, what = s.stepByGossip(now)
+	next, description := s.nextConfigFromHealth(now)
+	if description == "" && d.serversChanged {
+		d.serversChanged = false
+		next, description = s.nextConfigFromGossip(now)
 	}
-	if what != d.step {
-		d.step, d.wanted = what, now
+	if description != d.pendingStep {
+		d.pendingStep, d.pendingSince = description, now
 	}
-	if what == "" {
+	if description == "" {
 		return
 	}
-	d.members = true
-	if _, _, err := s.change(now, next, d.wanted); err != nil {
+	d.serversChanged = true
+	if _, _, err := s.changeConfig(now, next, d.pendingSince); err != nil {
 		return // too few servers answer, or another change is under way
 	}
-	d.step = ""
-	s.trace(now, "cluster: %s", what)
+	d.pendingStep = ""
+	s.trace(now, "cluster: %s", description)
 }
 
-// stepByHealth returns the next configuration that the servers' health asks
+// nextConfigFromHealth returns the next configuration that the servers' health asks
 // for, and the step to it in words, or "" if there is none. A step that is not
 // safe now, because too few servers answer, does not hold up others.
-func (s *Server) stepByHealth(now time.Duration) (raft.Configuration, string) {
+func (s *Server) nextConfigFromHealth(now time.Duration) (raft.Configuration, string) {
 	h := s.health(now)
 	for _, sh := range h.Servers {
 		if s.promotable(h, sh) {
 			c := s.raft.Config()
 			p, _ := c.Peer(sh.ID)
-			remove(&c.Learners, p.ID)
+			deletePeer(&c.Learners, p.ID)
 			c.Voters = append(c.Voters, p)
-			if s.mayBecome(now, c, 0) == nil {
+			if s.checkQuorum(now, c, 0) == nil {
 				return c, s.nameOf(p.ID) + " has caught up and votes"
 			}
 		}
 	}
 	for _, sh := range h.Servers {
-		if why := s.whyRemove(now, h, sh); why != "" {
+		if reason := s.removalReason(now, h, sh); reason != "" {
 			c := s.raft.Config()
-			remove(&c.Voters, sh.ID)
-			remove(&c.Learners, sh.ID)
-			if s.mayBecome(now, c, 0) == nil {
-				return c, s.nameOf(sh.ID) + " " + why + " and is taken out"
+			deletePeer(&c.Voters, sh.ID)
+			deletePeer(&c.Learners, sh.ID)
+			if s.checkQuorum(now, c, 0) == nil {
+				return c, s.nameOf(sh.ID) + " " + reason + " and is taken out"
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func (s *Server) promotable(h Health, sh ServerHealth) bool {
 	return !sh.Voter && sh.Healthy && sh.StableFor >= wait
 }
 
-// whyRemove returns why a server is to be removed from the configuration, or "" if
+// removalReason returns why a server is to be removed from the configuration, or "" if
 // it is to stay. It has left, or is a client now. Or it has failed, and all of
 // this is true:
 //
@@ -134,7 +134,7 @@ func (s *Server) promotable(h Health, sh ServerHealth) bool {
 //     deadServerTimeout.
 //   - At least MinQuorum voters are healthy. This does not matter for a
 //     learner.
-func (s *Server) whyRemove(now time.Duration, h Health, sh ServerHealth) string {
+func (s *Server) removalReason(now time.Duration, h Health, sh ServerHealth) string {
 	m, known := s.memberOf(sh.ID)
 	switch {
 	case known && m.State.Gone():
@@ -142,10 +142,10 @@ func (s *Server) whyRemove(now time.Duration, h Health, sh ServerHealth) string 
 	case known && m.State.Live() && !roster.AgentOf(m).Server:
 		return "is no server any more"
 	}
-	c, w := s.machine.View.AutopilotConfig(), s.duties.watched[sh.ID]
+	c, w := s.machine.View.AutopilotConfig(), s.duties.healthRecords[sh.ID]
 	replaced := sh.Voter && s.hasSurplus(h) || h.isReplaced(sh)
-	due := w.dead > 0 && (replaced || now-w.dead >= deadServerTimeout)
-	if c.CleanupDeadServers && due && (!sh.Voter || uint64(h.healthyVoters()) >= c.MinQuorum) {
+	removable := w.deadSince > 0 && (replaced || now-w.deadSince >= deadServerTimeout)
+	if c.CleanupDeadServers && removable && (!sh.Voter || uint64(h.healthyVoters()) >= c.MinQuorum) {
 		return "has failed"
 	}
 	return ""
@@ -172,18 +172,18 @@ func (s *Server) hasSurplus(h Health) bool {
 		return false
 	}
 	for _, sh := range h.Servers {
-		if sh.Voter && s.duties.watched[sh.ID].dead == 0 {
+		if sh.Voter && s.duties.healthRecords[sh.ID].deadSince == 0 {
 			live++
 		}
 	}
 	return live >= 3 && live/2 < voters/2
 }
 
-// stepByGossip returns the next configuration that gossip asks for, and
+// nextConfigFromGossip returns the next configuration that gossip asks for, and
 // the step to it in words, or "" if there is none. A server is known by its ID.
 // One that came back under another name is several members for a while, and
 // only the live one counts.
-func (s *Server) stepByGossip(now time.Duration) (raft.Configuration, string) {
+func (s *Server) nextConfigFromGossip(now time.Duration) (raft.Configuration, string) {
 	c := s.raft.Config()
 	for _, m := range s.Pool.Members() {
 		a := roster.AgentOf(m)
@@ -191,24 +191,24 @@ func (s *Server) stepByGossip(now time.Duration) (raft.Configuration, string) {
 			continue
 		}
 		id := raft.NodeID(m.ID)
-		if one, _ := s.memberOf(id); one.Name != m.Name {
+		if current, _ := s.memberOf(id); current.Name != m.Name {
 			continue
 		}
-		stranger := a.Cluster != 0 && a.Cluster != s.raft.Cluster()
+		foreign := a.Cluster != 0 && a.Cluster != s.raft.Cluster()
 		switch {
-		case stranger && holds(c.Learners, id): // its tags arrived later than the member
-			remove(&c.Learners, id)
+		case foreign && containsPeer(c.Learners, id): // its tags arrived later than the member
+			deletePeer(&c.Learners, id)
 			return c, m.Name + " belongs to another cluster and is taken out again"
-		case moveTo(&c, id, a.Addr):
-			updatesAddress.Hit()
+		case updateAddress(&c, id, a.Addr):
+			addressUpdated.Hit()
 			return c, m.Name + " has moved to " + a.Addr.String()
 		case c.Contains(id) || !a.Addr.IsValid() || now < s.duties.removed[id]:
-		case stranger:
-			s.traceRefusal(now, m, "belongs to another cluster (%x, ours is %x) and is not taken in; to move it here, stop it and wipe its data directory", uint64(a.Cluster), uint64(s.raft.Cluster()))
+		case foreign:
+			s.warnRejected(now, m, "belongs to another cluster (%x, ours is %x) and is not taken in; to move it here, stop it and wipe its data directory", uint64(a.Cluster), uint64(s.raft.Cluster()))
 		case s.tooOldToJoin(a):
-			s.traceRefusal(now, m, "runs version %s, which is too old for what is in the log, and is not taken in; upgrade it", a.Build)
+			s.warnRejected(now, m, "runs version %s, which is too old for what is in the log, and is not taken in; upgrade it", a.Build)
 		case a.Bootstrap && a.Cluster == 0:
-			s.traceRefusal(now, m, "wants to make a cluster of its own and is not taken in; start it without -bootstrap")
+			s.warnRejected(now, m, "wants to make a cluster of its own and is not taken in; start it without -bootstrap")
 		default:
 			c.Learners = append(c.Learners, raft.Peer{ID: id, Addr: a.Addr.String()})
 			return c, m.Name + " is taken in as a learner"
@@ -217,9 +217,9 @@ func (s *Server) stepByGossip(now time.Duration) (raft.Configuration, string) {
 	return c, ""
 }
 
-// moveTo gives a server of c its address in gossip, and reports whether that is
+// updateAddress gives a server of c its address in gossip, and reports whether that is
 // a new one.
-func moveTo(c *raft.Configuration, id raft.NodeID, addr netip.AddrPort) bool {
+func updateAddress(c *raft.Configuration, id raft.NodeID, addr netip.AddrPort) bool {
 	for _, list := range [][]raft.Peer{c.Voters, c.Learners} {
 		for i := range list {
 			if p := &list[i]; p.ID == id && addr.IsValid() && p.Addr != addr.String() {
@@ -231,15 +231,15 @@ func moveTo(c *raft.Configuration, id raft.NodeID, addr netip.AddrPort) bool {
 	return false
 }
 
-// traceRefusal traces why a server is not added, once for each reason.
-func (s *Server) traceRefusal(now time.Duration, m swim.Member, format string, args ...any) {
-	if why := fmt.Sprintf(format, args...); s.duties.refused[m.ID] != why {
-		s.duties.refused[m.ID] = why
-		s.warn(now, "cluster: %s at %v %s", m.Name, m.Addr, why)
+// warnRejected traces why a server is not added, once for each reason.
+func (s *Server) warnRejected(now time.Duration, m swim.Member, format string, args ...any) {
+	if reason := fmt.Sprintf(format, args...); s.duties.rejected[m.ID] != reason {
+		s.duties.rejected[m.ID] = reason
+		s.warn(now, "cluster: %s at %v %s", m.Name, m.Addr, reason)
 	}
 }
 
-// heartbeat returns the longest time between two messages of a healthy server
+// heartbeatInterval returns the longest time between two messages of a healthy server
 // to its leader. It grows with the election timeout: on slow networks answers
 // take longer, too.
-func (s *Server) heartbeat() time.Duration { return s.electionTimeout() / 10 }
+func (s *Server) heartbeatInterval() time.Duration { return s.electionTimeout() / 10 }

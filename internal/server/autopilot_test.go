@@ -12,18 +12,18 @@ import (
 	"praetor/internal/state"
 )
 
-// set gives the group another autopilot configuration.
-func (g *group) set(change func(*state.AutopilotConfig)) {
+// setAutopilot gives the group another autopilot configuration.
+func (g *testGroup) setAutopilot(change func(*state.AutopilotConfig)) {
 	g.t.Helper()
 	c := state.DefaultAutopilot
 	change(&c)
-	g.do(g.leader(), state.SetAutopilotCommand(c))
+	g.mustApply(g.leader(), state.SetAutopilotCommand(c))
 }
 
 // health asks n for the leader's report.
-func (g *group) health(n *node) Health {
+func (g *testGroup) health(n *node) Health {
 	g.t.Helper()
-	h, err := DecodeHealth(g.do(n, HealthCommand()).Data)
+	h, err := DecodeHealth(g.mustApply(n, HealthCommand()).Data)
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -40,96 +40,96 @@ func (h Health) of(n *node) ServerHealth {
 	return ServerHealth{}
 }
 
-func TestFirstServersVoteWithoutWaiting(t *testing.T) {
+func TestFirstThreeVotersSkipStabilizationTime(t *testing.T) {
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	g.leader()
 	for i := 1; i < 3; i++ {
-		g.votes(g.join(i), true, 2*time.Second)
+		g.waitVoter(g.join(i), true, 2*time.Second)
 	}
 }
 
-func TestFourthServerVotesWhenItHasBeenHealthyForTheStabilizationTime(t *testing.T) {
+func TestFourthServerIsPromotedAfterStabilizationTime(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	n := g.join(3)
-	g.until("it is healthy", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
-	g.step(9 * time.Second)
+	g.waitUntil("it is healthy", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
+	g.advance(9 * time.Second)
 	if l.raft.Config().IsVoter(n.cfg.ID) {
 		t.Fatal("it votes already")
 	}
-	n.cut = true // a moment of silence, and the time begins anew
-	g.step(time.Second)
-	n.cut = false
-	g.step(8 * time.Second)
+	n.partitioned = true // a moment of silence, and the time begins anew
+	g.advance(time.Second)
+	n.partitioned = false
+	g.advance(8 * time.Second)
 	if l.raft.Config().IsVoter(n.cfg.ID) {
 		t.Fatal("it votes though it was silent in between")
 	}
-	g.votes(n, true, 4*time.Second)
+	g.waitVoter(n, true, 4*time.Second)
 }
 
-func TestDeadServerIsTakenOutWhenAnotherHasTakenItsPlace(t *testing.T) {
+func TestDeadServerIsRemovedOnceReplaced(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.leader()
 	dead := g.follower()
 	dead.up = false
-	g.step(time.Minute)
+	g.advance(time.Minute)
 	if l := g.leader(); !l.raft.Config().IsVoter(dead.cfg.ID) {
 		t.Fatal("it was taken out, and nobody is there instead")
 	}
-	g.votes(g.join(3), true, 15*time.Second)
-	g.votes(dead, false, time.Second)
+	g.waitVoter(g.join(3), true, 15*time.Second)
+	g.waitVoter(dead, false, time.Second)
 	if c := g.leader().raft.Config(); len(c.Voters) != 3 {
 		t.Errorf("the configuration is %v", c)
 	}
 	// And when it comes back, it is taken in again.
 	i := int(dead.cfg.ID[3] - '1')
-	again := g.start(i, nil, dead.log)
-	again.Join(g.now, g.nodes[3].cfg.Gossip.Addr)
+	restarted := g.start(i, nil, dead.log)
+	restarted.Join(g.now, g.nodes[3].cfg.Gossip.Addr)
 	g.drain()
-	g.votes(again, true, 30*time.Second)
+	g.waitVoter(restarted, true, 30*time.Second)
 }
 
 // The configuration is what a cluster starts from when there is no gossip yet.
-func TestConfigurationFollowsAServerThatMoved(t *testing.T) {
+func TestConfigurationTracksAddressChange(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	f := g.follower()
 	f.up = false
-	g.step(time.Second)
+	g.advance(time.Second)
 	i := int(f.cfg.ID[3] - '1')
-	to := netip.MustParseAddrPort("10.0.9.9:8300")
-	again := g.start(i, func(_ int, c *Config) {
-		c.Addr, c.Gossip.Addr = to, netip.AddrPortFrom(to.Addr(), 8301)
+	newAddr := netip.MustParseAddrPort("10.0.9.9:8300")
+	restarted := g.start(i, func(_ int, c *Config) {
+		c.Addr, c.Gossip.Addr = newAddr, netip.AddrPortFrom(newAddr.Addr(), 8301)
 	}, f.log)
-	again.Join(g.now, g.leader().cfg.Gossip.Addr)
+	restarted.Join(g.now, g.leader().cfg.Gossip.Addr)
 	g.drain()
-	g.until("the configuration has its new address", 20*time.Second, func() bool {
+	g.waitUntil("the configuration has its new address", 20*time.Second, func() bool {
 		p, _ := g.leader().raft.Config().Peer(f.cfg.ID)
-		return p.Addr == to.String()
+		return p.Addr == newAddr.String()
 	})
 	index := g.leader().raft.LastIndex()
-	g.step(2 * time.Minute)
+	g.advance(2 * time.Minute)
 	if last := g.leader().raft.LastIndex(); last > index+2 { // the catalog's entry of the move
 		t.Errorf("the log goes on growing, from %d to %d", index, last)
 	}
 }
 
 // One that has come takes the place of one that has gone, not of two.
-func TestOneNewServerTakesOnePlace(t *testing.T) {
+func TestNewServerReplacesOnlyOneDeadServer(t *testing.T) {
 	g := newGroup(t, 5, expecting(5))
 	l := g.leader()
-	g.step(time.Second)
+	g.advance(time.Second)
 	for n, dead := 0, 0; dead < 2; n++ {
 		if g.nodes[n] != l {
 			g.nodes[n].up = false
 			dead++
 		}
 	}
-	g.step(30 * time.Second)
+	g.advance(30 * time.Second)
 	n := g.start(5, nil, diskLog{})
 	n.Join(g.now, l.cfg.Gossip.Addr)
 	g.drain()
-	g.votes(n, true, 15*time.Second)
-	g.step(5 * time.Second)
+	g.waitVoter(n, true, 15*time.Second)
+	g.advance(5 * time.Second)
 	if c := l.raft.Config(); len(c.Voters) != 5 {
 		t.Errorf("the configuration is %v", c)
 	}
@@ -138,35 +138,35 @@ func TestOneNewServerTakesOnePlace(t *testing.T) {
 func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	for name, c := range map[string]struct {
-		founders, added, dead int
-		leaderDies            bool // it is one of the dead
-		newLeader             bool // a live server takes over before the deaths are known
-		settings              func(*state.AutopilotConfig)
-		want                  int
+		initial, added, dead int
+		leaderDies           bool // it is one of the dead
+		newLeader            bool // a live server takes over before the deaths are known
+		settings             func(*state.AutopilotConfig)
+		want                 int
 	}{
-		"one replacement":        {founders: 3, added: 1, dead: 1, want: 3},
-		"the leader is replaced": {founders: 3, added: 1, dead: 1, leaderDies: true, want: 3},
-		"the leader changes":     {founders: 3, added: 1, dead: 1, newLeader: true, want: 3},
-		"two replacements":       {founders: 3, added: 2, dead: 2, leaderDies: true, want: 3},
-		"one of five replaced":   {founders: 5, added: 1, dead: 1, want: 5},
-		"two of five replaced":   {founders: 5, added: 2, dead: 2, want: 5},
-		"one of three reboots":   {founders: 3, dead: 1, want: 3},
-		"one of five reboots":    {founders: 3, added: 2, dead: 1, want: 5},
-		"two of five reboot":     {founders: 5, dead: 2, want: 5},
-		"cleanup is off":         {founders: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }},
-		"MinQuorum forbids it":   {founders: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.MinQuorum = 4 }},
+		"one replacement":        {initial: 3, added: 1, dead: 1, want: 3},
+		"the leader is replaced": {initial: 3, added: 1, dead: 1, leaderDies: true, want: 3},
+		"the leader changes":     {initial: 3, added: 1, dead: 1, newLeader: true, want: 3},
+		"two replacements":       {initial: 3, added: 2, dead: 2, leaderDies: true, want: 3},
+		"one of five replaced":   {initial: 5, added: 1, dead: 1, want: 5},
+		"two of five replaced":   {initial: 5, added: 2, dead: 2, want: 5},
+		"one of three reboots":   {initial: 3, dead: 1, want: 3},
+		"one of five reboots":    {initial: 3, added: 2, dead: 1, want: 5},
+		"two of five reboot":     {initial: 5, dead: 2, want: 5},
+		"cleanup is off":         {initial: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }},
+		"MinQuorum forbids it":   {initial: 3, added: 1, dead: 1, want: 4, settings: func(c *state.AutopilotConfig) { c.MinQuorum = 4 }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := newGroup(t, c.founders, expecting(c.founders))
+			g := newGroup(t, c.initial, expecting(c.initial))
 			l := g.leader()
 			if c.settings != nil {
-				g.set(c.settings)
+				g.setAutopilot(c.settings)
 			}
 			for i := range c.added {
-				g.votes(g.join(c.founders+i), true, 15*time.Second)
+				g.waitVoter(g.join(c.initial+i), true, 15*time.Second)
 			}
-			g.step(time.Second)
-			old := slices.DeleteFunc(slices.Clone(g.nodes[:c.founders]), func(n *node) bool { return n == l })
+			g.advance(time.Second)
+			old := slices.DeleteFunc(slices.Clone(g.nodes[:c.initial]), func(n *node) bool { return n == l })
 			if c.leaderDies {
 				old = slices.Insert(old, 0, l)
 			}
@@ -174,11 +174,11 @@ func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
 				n.up = false
 			}
 			if c.newLeader {
-				if err := l.raft.Transfer(g.now, g.nodes[c.founders].cfg.ID); err != nil {
+				if err := l.raft.Transfer(g.now, g.nodes[c.initial].cfg.ID); err != nil {
 					t.Fatal(err)
 				}
 			}
-			g.step(time.Minute)
+			g.advance(time.Minute)
 			if got := g.leader().raft.Config(); len(got.Voters) != c.want {
 				t.Errorf("the configuration is %v, want %d voters", got, c.want)
 			}
@@ -186,29 +186,29 @@ func TestDeadVotersAreRemovedWhenThatShrinksTheQuorum(t *testing.T) {
 	}
 }
 
-func TestDeadServerIsTakenOutWhenItHasBeenDeadForLong(t *testing.T) {
+func TestDeadServerIsRemovedAfterTimeout(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.leader()
 	dead := g.follower()
 	dead.up = false
-	g.step(deadServerTimeout)
+	g.advance(deadServerTimeout)
 	if l := g.leader(); !l.raft.Config().IsVoter(dead.cfg.ID) {
 		t.Fatal("it was taken out early")
 	}
-	g.votes(dead, false, time.Minute)
+	g.waitVoter(dead, false, time.Minute)
 }
 
-func TestDeadServersStay(t *testing.T) {
+func TestAutopilotSettingsPreventDeadServerRemoval(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	for name, change := range map[string]func(*state.AutopilotConfig){
 		"if cleanup is off":                        func(c *state.AutopilotConfig) { c.CleanupDeadServers = false },
 		"if fewer than MinQuorum would be healthy": func(c *state.AutopilotConfig) { c.MinQuorum = 3 },
 	} {
 		g := newGroup(t, 3, expecting(3))
-		g.set(change)
+		g.setAutopilot(change)
 		dead := g.follower()
 		dead.up = false
-		g.step(deadServerTimeout + 10*time.Minute)
+		g.advance(deadServerTimeout + 10*time.Minute)
 		if l := g.leader(); !l.raft.Config().IsVoter(dead.cfg.ID) {
 			t.Errorf("%s: it was taken out", name)
 		}
@@ -216,11 +216,11 @@ func TestDeadServersStay(t *testing.T) {
 }
 
 // Four voters of which two answer could not commit the change, nor anything.
-func TestDeadServersAreTakenOutOneAtATimeAndNeverBelowAQuorum(t *testing.T) {
+func TestDeadServersAreRemovedOneAtATimeWithoutLosingQuorum(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 5, expecting(5))
 	l := g.leader()
-	g.step(time.Second)
+	g.advance(time.Second)
 	var dead []*node
 	for _, n := range g.nodes {
 		if n != l && len(dead) < 2 {
@@ -229,7 +229,7 @@ func TestDeadServersAreTakenOutOneAtATimeAndNeverBelowAQuorum(t *testing.T) {
 		}
 	}
 	sizes := []int{5}
-	for end := g.now + deadServerTimeout + 2*time.Minute; g.now < end; g.step(10 * time.Millisecond) {
+	for end := g.now + deadServerTimeout + 2*time.Minute; g.now < end; g.advance(10 * time.Millisecond) {
 		if n := len(l.raft.Config().Voters); n != sizes[len(sizes)-1] {
 			sizes = append(sizes, n)
 		}
@@ -242,10 +242,10 @@ func TestDeadServersAreTakenOutOneAtATimeAndNeverBelowAQuorum(t *testing.T) {
 	}
 }
 
-func TestHealthTellsOfEveryServer(t *testing.T) {
+func TestHealthReportsEveryServer(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	g.step(time.Second)
+	g.advance(time.Second)
 	f := g.follower()
 	h := g.health(f) // any server may be asked
 	if !h.Healthy || h.FailureTolerance != 1 || len(h.Servers) != 3 {
@@ -263,24 +263,24 @@ func TestHealthTellsOfEveryServer(t *testing.T) {
 	if lh := h.of(l); !lh.Leader || lh.LastContact != 0 {
 		t.Errorf("of the leader: %+v", lh)
 	}
-	f.cut = true
-	g.step(300 * time.Millisecond)
+	f.partitioned = true
+	g.advance(300 * time.Millisecond)
 	if h := g.health(l); h.Healthy || h.of(f).Healthy || h.FailureTolerance != 0 || h.of(f).LastContact < 200*time.Millisecond {
 		t.Errorf("with a silent server: %+v", h)
 	}
-	f.cut = false
+	f.partitioned = false
 	f.up = false
-	g.until("gossip finds it dead", time.Minute, func() bool { return g.health(l).of(f).Gossip == "failed" })
-	g.step(5 * time.Second)
+	g.waitUntil("gossip finds it dead", time.Minute, func() bool { return g.health(l).of(f).Gossip == "failed" })
+	g.advance(5 * time.Second)
 	if sh := g.health(l).of(f); sh.StableFor < 5*time.Second {
 		t.Errorf("it is unhealthy for %v", sh.StableFor)
 	}
 }
 
-func TestServerThatIsFarBehindIsNotHealthy(t *testing.T) {
+func TestLaggingServerIsUnhealthy(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	g.set(func(c *state.AutopilotConfig) { c.MaxTrailingLogs = 5 })
+	g.setAutopilot(func(c *state.AutopilotConfig) { c.MaxTrailingLogs = 5 })
 	c := l.machine.View.AutopilotConfig()
 	if sh := (ServerHealth{Gossip: "alive", LastIndex: 94}); l.isHealthy(sh, 100) {
 		t.Errorf("6 behind, with %+v", c)
@@ -290,7 +290,7 @@ func TestServerThatIsFarBehindIsNotHealthy(t *testing.T) {
 	}
 }
 
-func TestAutopilotConfigurationIsReplicatedAndConditional(t *testing.T) {
+func TestAutopilotConfigIsReplicatedAndSupportsCAS(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	if d := cmp.Diff(state.DefaultAutopilot, l.View().AutopilotConfig()); d != "" {
@@ -298,19 +298,19 @@ func TestAutopilotConfigurationIsReplicatedAndConditional(t *testing.T) {
 	}
 	first, second := state.DefaultAutopilot, state.DefaultAutopilot
 	first.MinQuorum, second.MaxTrailingLogs = 3, 9
-	if a := g.ask(l, state.CASAutopilotCommand(first, 99)); a.Err != nil || a.Result.OK {
-		t.Errorf("it was set though the condition does not hold: %+v", a)
+	if resp := g.request(l, state.CASAutopilotCommand(first, 99)); resp.Err != nil || resp.Result.OK {
+		t.Errorf("it was set though the condition does not hold: %+v", resp)
 	}
-	created := g.do(l, state.CASAutopilotCommand(first, 0)).Index
-	set := g.do(g.follower(), state.CASAutopilotCommand(second, created)).Index
-	g.step(time.Second)
+	created := g.mustApply(l, state.CASAutopilotCommand(first, 0)).Index
+	modified := g.mustApply(g.follower(), state.CASAutopilotCommand(second, created)).Index
+	g.advance(time.Second)
 	for _, n := range g.nodes {
-		if d := cmp.Diff(state.Autopilot{Config: second, CreateIndex: created, ModifyIndex: set}, n.View().Autopilot); d != "" {
+		if d := cmp.Diff(state.Autopilot{Config: second, CreateIndex: created, ModifyIndex: modified}, n.View().Autopilot); d != "" {
 			t.Errorf("%s: %s", n.cfg.Name, d)
 		}
 	}
-	g.refused(l, state.SetAutopilotCommand(state.AutopilotConfig{}), "LastContactThreshold")
-	g.refused(l, state.SetAutopilotCommand(state.AutopilotConfig{LastContactThreshold: 1}), "MaxTrailingLogs")
+	g.wantRejected(l, state.SetAutopilotCommand(state.AutopilotConfig{}), "LastContactThreshold")
+	g.wantRejected(l, state.SetAutopilotCommand(state.AutopilotConfig{LastContactThreshold: 1}), "MaxTrailingLogs")
 }
 
 func FuzzDecodeHealth(f *testing.F) {
@@ -320,37 +320,37 @@ func FuzzDecodeHealth(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := DecodeHealth(appendHealth(nil, h)); err != nil || !cmp.Equal(h, again) {
-			t.Fatalf("%+v became %+v, %v", h, again, err)
+		if decoded, err := DecodeHealth(appendHealth(nil, h)); err != nil || !cmp.Equal(h, decoded) {
+			t.Fatalf("%+v became %+v, %v", h, decoded, err)
 		}
 	})
 }
 
 // Its leader remembers what such a server had acknowledged, and must not take it for
 // what it has.
-func TestAServerThatLostItsLogIsNotHealthyBeforeItHasItAgain(t *testing.T) {
+func TestServerThatLostItsLogIsUnhealthyUntilCaughtUp(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l, f := g.leader(), g.follower()
 	g.put(l, "a", "x")
 	i := int(f.cfg.ID[3] - '1')
-	comesBackEmpty := func(hangs bool) *node {
+	restartEmpty := func(diskHangs bool) *node {
 		g.nodes[i].up = false
 		n := g.start(i, nil, diskLog{})
-		n.hangs = hangs
+		n.diskHangs = diskHangs
 		n.Join(g.now, l.cfg.Gossip.Addr)
 		g.drain()
 		return n
 	}
-	n := comesBackEmpty(true) // its disk takes no entries
-	g.step(time.Second)
+	n := restartEmpty(true) // its disk takes no entries
+	g.advance(time.Second)
 	for range 20 {
 		if h := g.health(l); h.of(n).Healthy || h.Healthy || h.FailureTolerance > 0 {
 			t.Fatalf("without a log: %+v", h)
 		}
-		g.step(100 * time.Millisecond)
+		g.advance(100 * time.Millisecond)
 	}
-	n = comesBackEmpty(false)
-	g.until("it is healthy again", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
+	n = restartEmpty(false)
+	g.waitUntil("it is healthy again", 2*time.Second, func() bool { return g.health(l).of(n).Healthy })
 	if l != g.leader() || n.raft.LastIndex() < l.raft.LastIndex() {
 		t.Errorf("its log goes up to %d, that of the leader to %d", n.raft.LastIndex(), l.raft.LastIndex())
 	}

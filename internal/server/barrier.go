@@ -14,7 +14,7 @@ import (
 // depends on round trips, not on the number of readers. A read only joins a
 // round that begins after it, which makes the read linearizable (thesis 6.4).
 type barriers struct {
-	modes  [3]gathering // by ReadMode: Default, Consistent, renewing
+	modes  [3]readQueue // by ReadMode: Default, Consistent, renewing
 	rounds map[raft.ReadID]*round
 	ready  []*round // the leader has answered, and its index is not applied yet
 	nextID raft.ReadID
@@ -22,15 +22,15 @@ type barriers struct {
 
 // renewing is the mode of session renewals. It takes the place of Stale, which
 // needs no rounds. A renewal needs what a consistent read needs, but can wait.
-// A new round begins at least renewalPause after the last one, so that many
+// A new round begins at least renewalRoundInterval after the last one, so that many
 // renewals cost no more than heartbeats do.
 const (
-	renewing     = state.Stale
-	renewalPause = 50 * time.Millisecond
+	renewalMode          = state.Stale
+	renewalRoundInterval = 50 * time.Millisecond
 )
 
-// gathering holds the reads of one mode.
-type gathering struct {
+// readQueue holds the reads of one mode.
+type readQueue struct {
 	next      []pendingRead // reads that wait for the next round
 	current   *round        // the round under way, or nil
 	notBefore time.Duration // no round begins before that
@@ -40,14 +40,14 @@ type pendingRead struct {
 	id       RequestID
 	deadline time.Duration
 	stale    bool     // it needs only a View of known age
-	renews   *renewal // not nil: this is a session renewal
+	renewal  *renewal // not nil: this is a session renewal
 }
 
 // round is one question to the leader on behalf of many reads.
 type round struct {
 	mode    state.ReadMode
 	readers []pendingRead
-	begun   time.Duration
+	started time.Duration
 	index   uint64 // the leader's answer
 }
 
@@ -57,27 +57,27 @@ type round struct {
 func (s *Server) Barrier(now time.Duration, id RequestID, mode state.ReadMode) {
 	stale := mode == state.Stale
 	if stale && s.LastContact(now) != UnknownAge {
-		s.answer(Answer{ID: id})
+		s.respond(Response{ID: id})
 		return
 	} else if stale {
-		holdsStaleRead.Hit()
+		staleReadWaits.Hit()
 		mode = state.Default
 	}
-	g := &s.barriers.modes[mode]
-	if len(g.next) >= s.cfg.MaxRequests {
-		s.answer(Answer{ID: id, Err: state.ErrBusy})
+	q := &s.barriers.modes[mode]
+	if len(q.next) >= s.cfg.MaxRequests {
+		s.respond(Response{ID: id, Err: state.ErrBusy})
 		return
 	}
-	g.next = append(g.next, pendingRead{id: id, deadline: now + s.cfg.HoldTimeout, stale: stale})
+	q.next = append(q.next, pendingRead{id: id, deadline: now + s.cfg.HoldTimeout, stale: stale})
 }
 
 // releaseStale ends the stale reads that wait for a leader. The View's age has
 // just become known.
 func (s *Server) releaseStale() {
-	g := &s.barriers.modes[state.Default]
-	g.next = slices.DeleteFunc(g.next, func(p pendingRead) bool {
+	q := &s.barriers.modes[state.Default]
+	q.next = slices.DeleteFunc(q.next, func(p pendingRead) bool {
 		if p.stale {
-			s.answer(Answer{ID: p.id})
+			s.respond(Response{ID: p.id})
 		}
 		return p.stale
 	})
@@ -91,19 +91,19 @@ func (s *Server) startRounds(now time.Duration) {
 	}
 	b := &s.barriers
 	for mode := range b.modes {
-		g := &b.modes[mode]
-		if g.current != nil || len(g.next) == 0 || now < g.notBefore {
+		q := &b.modes[mode]
+		if q.current != nil || len(q.next) == 0 || now < q.notBefore {
 			continue
 		}
-		if state.ReadMode(mode) == renewing {
-			g.notBefore = now + renewalPause
+		if state.ReadMode(mode) == renewalMode {
+			q.notBefore = now + renewalRoundInterval
 		}
 		b.nextID++
-		rd := &round{mode: state.ReadMode(mode), readers: g.next, begun: now}
+		rd := &round{mode: state.ReadMode(mode), readers: q.next, started: now}
 		if err := s.raft.Read(now, b.nextID, raftMode(rd.mode)); err != nil {
 			continue // there is no leader after all, or it is busy: the reads go on waiting
 		}
-		g.next, g.current = nil, rd
+		q.next, q.current = nil, rd
 		b.rounds[b.nextID] = rd
 	}
 }
@@ -124,11 +124,11 @@ func (s *Server) roundDone(r raft.ReadResult) {
 		return
 	}
 	delete(b.rounds, r.ID)
-	g := &b.modes[rd.mode]
-	g.current = nil
+	q := &b.modes[rd.mode]
+	q.current = nil
 	if r.Err != nil {
-		failsRound.Hit()
-		g.next = append(rd.readers, g.next...)
+		readRoundFailed.Hit()
+		q.next = append(rd.readers, q.next...)
 		return
 	}
 	rd.index = uint64(r.Index)
@@ -140,15 +140,15 @@ func (s *Server) releaseReads(now time.Duration) {
 	applied := s.machine.View.Index
 	s.barriers.ready = slices.DeleteFunc(s.barriers.ready, func(rd *round) bool {
 		if rd.index > applied {
-			delaysRead.Hit()
+			readWaitsForApply.Hit()
 			return false
 		}
-		s.contact.at.CompareAndSwap(never, int64(rd.begun))
+		s.contact.currentAt.CompareAndSwap(never, int64(rd.started))
 		for _, p := range rd.readers {
-			if p.renews != nil {
-				s.renewed(now, p.renews)
+			if p.renewal != nil {
+				s.finishRenewal(now, p.renewal)
 			} else {
-				s.answer(Answer{ID: p.id})
+				s.respond(Response{ID: p.id})
 			}
 		}
 		return true
@@ -163,19 +163,19 @@ func (s *Server) expireReads(now time.Duration) {
 			if p.deadline > now {
 				return false
 			}
-			if p.renews != nil {
+			if p.renewal != nil {
 				return true // a renewal is a write, too: expireWrites answers it
 			}
-			expiresRead.Hit()
-			s.answer(Answer{ID: p.id, Err: state.ErrNoLeader})
+			readTimedOut.Hit()
+			s.respond(Response{ID: p.id, Err: state.ErrNoLeader})
 			return true
 		})
 	}
 	for mode := range s.barriers.modes {
-		g := &s.barriers.modes[mode]
-		g.next = expire(g.next)
-		if g.current != nil {
-			g.current.readers = expire(g.current.readers)
+		q := &s.barriers.modes[mode]
+		q.next = expire(q.next)
+		if q.current != nil {
+			q.current.readers = expire(q.current.readers)
 		}
 	}
 	for _, rd := range s.barriers.ready {
@@ -206,6 +206,6 @@ func (b *barriers) nextExpiry() (at time.Duration, ok bool) {
 
 // nextRound returns when the waiting renewals may begin a round.
 func (b *barriers) nextRound() (at time.Duration, ok bool) {
-	g := &b.modes[renewing]
-	return g.notBefore, len(g.next) > 0 && g.current == nil
+	q := &b.modes[renewalMode]
+	return q.notBefore, len(q.next) > 0 && q.current == nil
 }

@@ -28,44 +28,44 @@ import (
 // when gossip has reached it. The cluster's random ID keeps servers of other
 // clusters out for good.
 type bootstrap struct {
-	armed   bool            // this server may still form a cluster
-	hold    bool            // it may not form one alone before ReleaseBootstrap
-	dirty   bool            // members have changed since the last look
-	told    roster.Identity // what gossip says about this server
-	cluster raft.ClusterID
-	peers   []raft.Peer // the first configuration, while this server stands for election
+	enabled    bool            // this server may still form a cluster
+	held       bool            // it may not form one alone before ReleaseBootstrap
+	dirty      bool            // members have changed since the last look
+	advertised roster.Identity // what gossip says about this server
+	cluster    raft.ClusterID
+	peers      []raft.Peer // the first configuration, while this server stands for election
 }
 
 func (s *Server) newBootstrap() bootstrap {
 	fresh := !s.inCluster() && s.raft.LastIndex() == 0
 	return bootstrap{
-		armed:   fresh && (s.cfg.Bootstrap || s.cfg.Expect > 0),
-		hold:    s.cfg.HoldBootstrap,
-		dirty:   true,
-		told:    s.identity(),
-		cluster: raft.ClusterID(s.cfg.Rand.Uint64() | 1),
+		enabled:    fresh && (s.cfg.Bootstrap || s.cfg.Expect > 0),
+		held:       s.cfg.HoldBootstrap,
+		dirty:      true,
+		advertised: s.identity(),
+		cluster:    raft.ClusterID(s.cfg.Rand.Uint64() | 1),
 	}
 }
 
 // ReleaseBootstrap allows this server to form a cluster alone, because no other
 // server can have one.
-func (s *Server) ReleaseBootstrap(time.Duration) { s.boot.hold, s.boot.dirty = false, true }
+func (s *Server) ReleaseBootstrap(time.Duration) { s.boot.held, s.boot.dirty = false, true }
 
 // runBootstrap forms the cluster when it is time.
 func (s *Server) runBootstrap(now time.Duration) {
 	b := &s.boot
-	if id := s.identity(); id != b.told {
-		b.armed, b.told = b.armed && id.Cluster == 0, id
+	if id := s.identity(); id != b.advertised {
+		b.enabled, b.advertised = b.enabled && id.Cluster == 0, id
 		s.Pool.SetTags(now, s.tags())
 	}
-	if !b.armed || !b.dirty || s.raft.LastIndex() > 0 {
+	if !b.enabled || !b.dirty || s.raft.LastIndex() > 0 {
 		return
 	}
 	b.dirty = false
-	peers, cluster := s.founders()
-	if cluster != "" && s.cfg.Bootstrap {
-		s.trace(now, "bootstrap: %s is part of a cluster, so this server makes none and waits to be taken in", cluster)
-		s.cfg.Bootstrap, b.armed = false, false // gossip must say so, or the leader would not add this server
+	peers, existingMember := s.initialVoters()
+	if existingMember != "" && s.cfg.Bootstrap {
+		s.trace(now, "bootstrap: %s is part of a cluster, so this server makes none and waits to be taken in", existingMember)
+		s.cfg.Bootstrap, b.enabled = false, false // gossip must say so, or the leader would not add this server
 		s.Pool.SetTags(now, s.tags())
 	}
 	if slices.Equal(peers, b.peers) {
@@ -73,7 +73,7 @@ func (s *Server) runBootstrap(now time.Duration) {
 	}
 	b.peers = peers
 	if peers == nil {
-		givesUpFounding.Hit()
+		bootstrapAbandoned.Hit()
 		s.raft.Withdraw(now) // gossip shows now that another server is to act
 		return
 	}
@@ -84,15 +84,15 @@ func (s *Server) runBootstrap(now time.Duration) {
 	s.trace(now, "bootstrap: stands for election as the first of %d servers", len(peers))
 }
 
-// founders returns the voters of the cluster that this server is to form now,
+// initialVoters returns the voters of the cluster that this server is to form now,
 // or nil if it is not to act. member is the name of a server that belongs to a
 // cluster; its leader will add this server.
-func (s *Server) founders() (_ []raft.Peer, member string) {
+func (s *Server) initialVoters() (_ []raft.Peer, member string) {
 	expect := s.cfg.Expect
 	if s.cfg.Bootstrap {
 		expect = 1
 	}
-	var told, others []raft.Peer // servers that expect the same number, and servers without a number
+	var expecting, others []raft.Peer // servers that expect the same number, and servers without a number
 	for _, m := range s.Pool.Members() {
 		a := roster.AgentOf(m)
 		if m.State.Gone() || !a.Server || a.Datacenter != s.cfg.Datacenter {
@@ -101,27 +101,27 @@ func (s *Server) founders() (_ []raft.Peer, member string) {
 		p := raft.Peer{ID: raft.NodeID(m.ID), Addr: a.Addr.String()}
 		switch {
 		case p.ID == s.cfg.ID:
-			told = append(told, p)
+			expecting = append(expecting, p)
 		case a.Cluster != 0:
-			awaitsAdmission.Hit()
+			bootstrapFoundCluster.Hit()
 			return nil, m.Name
 		case a.Bootstrap && !s.cfg.Bootstrap:
 			return nil, "" // that server is about to form a cluster
 		case m.State != swim.Alive:
 		case a.Bootstrap == s.cfg.Bootstrap && a.Expect == s.cfg.Expect:
-			told = append(told, p)
-		case a.Expect == 0 && a.SaysCluster:
+			expecting = append(expecting, p)
+		case a.Expect == 0 && a.HasClusterTag:
 			others = append(others, p)
 		}
 	}
-	if n := len(told) + len(others); n < expect || n == 1 && s.boot.hold {
+	if n := len(expecting) + len(others); n < expect || n == 1 && s.boot.held {
 		return nil, ""
 	}
 	byID := func(a, b raft.Peer) int { return cmp.Compare(a.ID, b.ID) }
-	slices.SortFunc(told, byID)
+	slices.SortFunc(expecting, byID)
 	slices.SortFunc(others, byID)
-	if told[0].ID != s.cfg.ID {
+	if expecting[0].ID != s.cfg.ID {
 		return nil, ""
 	}
-	return append(told, others...)[:expect], ""
+	return append(expecting, others...)[:expect], ""
 }

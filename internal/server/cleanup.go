@@ -16,7 +16,9 @@ const (
 )
 
 // needsCleanup reports whether such work is left.
-func (s *Server) needsCleanup() bool { return len(s.machine.Waking) > 0 || s.machine.View.KV.Untidy() }
+func (s *Server) needsCleanup() bool {
+	return len(s.machine.PendingWakeups) > 0 || s.machine.View.KV.Untidy()
+}
 
 // cleanUp does one slice of it, if a slice is due.
 func (s *Server) cleanUp(now time.Duration) {
@@ -24,7 +26,7 @@ func (s *Server) cleanUp(now time.Duration) {
 		return
 	}
 	s.nextCleanup = now + cleanupInterval
-	if len(s.machine.Waking) > 0 {
+	if len(s.machine.PendingWakeups) > 0 {
 		s.machine.WakeSome()
 		return
 	}
@@ -47,8 +49,8 @@ type idleUpload struct {
 // goes through the log, so that all replicas forget it alike.
 func (s *Server) abortIdleRestore(now time.Duration) {
 	idle, u, b := &s.duties.idle, s.machine.View.Upload, s.machine.View.Backup
-	reads := b != nil && b.Sum != nil && s.machine.Loaded.Backup != b
-	if u == nil && b == nil || u != idle.upload || b != idle.backup || reads {
+	isLoading := b != nil && b.Checksum != nil && s.machine.Loaded.Backup != b
+	if u == nil && b == nil || u != idle.upload || b != idle.backup || isLoading {
 		*idle = idleUpload{upload: u, backup: b, since: now}
 		return
 	}
@@ -58,34 +60,34 @@ func (s *Server) abortIdleRestore(now time.Duration) {
 	idle.since = now
 	s.trace(now, "restore: given up, because nothing of it has arrived for %v", uploadTimeout)
 	if u != nil {
-		s.enter(now, state.AbortRestoreCommand(u.ID))
+		s.proposeCommands(now, state.AbortRestoreCommand(u.ID))
 	}
 	if b != nil {
-		s.enter(now, state.AbortBackupCommand(b.ID))
+		s.proposeCommands(now, state.AbortBackupCommand(b.ID))
 	}
 }
 
-// age says that the log was at index at that time.
-type age struct {
+// indexSample says that the log was at index at that time.
+type indexSample struct {
 	at    time.Duration
 	index uint64
 }
 
-// ageInterval is the time between two ages.
-const ageInterval = time.Minute
+// indexSampleInterval is the time between two ages.
+const indexSampleInterval = time.Minute
 
-// noteAge records each minute how far the log is. Followers do so too, so that
+// sampleIndex records each minute how far the log is. Followers do so too, so that
 // a new leader knows how old a deletion is. Of the ages beyond TombstoneTTL
 // only the newest is kept.
-func (s *Server) noteAge(now time.Duration) {
+func (s *Server) sampleIndex(now time.Duration) {
 	d := &s.duties
-	if d.nextAge > now {
+	if d.nextSample > now {
 		return
 	}
-	d.nextAge = now + ageInterval
-	d.ages = append(d.ages, age{now, s.machine.View.Shown()})
-	for len(d.ages) > 1 && d.ages[1].at+s.cfg.TombstoneTTL <= now {
-		d.ages = d.ages[1:]
+	d.nextSample = now + indexSampleInterval
+	d.indexSamples = append(d.indexSamples, indexSample{now, s.machine.View.ClientIndex()})
+	for len(d.indexSamples) > 1 && d.indexSamples[1].at+s.cfg.TombstoneTTL <= now {
+		d.indexSamples = d.indexSamples[1:]
 	}
 }
 
@@ -94,14 +96,14 @@ func (s *Server) noteAge(now time.Duration) {
 // forget alike.
 func (s *Server) reapTombstones(now time.Duration) {
 	d := &s.duties
-	if len(d.ages) == 0 || d.ages[0].at+s.cfg.TombstoneTTL > now {
+	if len(d.indexSamples) == 0 || d.indexSamples[0].at+s.cfg.TombstoneTTL > now {
 		return
 	}
-	reap, v := d.ages[0].index, s.machine.View
-	d.ages = d.ages[1:]
-	if reap > 0 && v.KV.Tombstones()+v.Catalog.Tombstones() > 0 { // a quiet cluster writes nothing
-		s.enter(now,
-			state.KVCommand(kv.Command{Op: kv.OpReap, CAS: reap}),
-			state.CatalogCommand(catalog.Command{Op: catalog.OpReap, UpTo: reap}))
+	upTo, v := d.indexSamples[0].index, s.machine.View
+	d.indexSamples = d.indexSamples[1:]
+	if upTo > 0 && v.KV.Tombstones()+v.Catalog.Tombstones() > 0 { // a quiet cluster writes nothing
+		s.proposeCommands(now,
+			state.KVCommand(kv.Command{Op: kv.OpReap, CAS: upTo}),
+			state.CatalogCommand(catalog.Command{Op: catalog.OpReap, UpTo: upTo}))
 	}
 }

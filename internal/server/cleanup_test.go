@@ -13,11 +13,11 @@ import (
 
 // A deletion of very many keys is done at once. Who waited for one of them is
 // woken soon, and the memory is given back, without another write.
-func TestWhatALargeDeletionLeavesToDoIsDone(t *testing.T) {
+func TestLargeDeletionIsCleanedUpInBackground(t *testing.T) {
 	testdepth.SkipIfShort(t, "it writes thousands of keys")
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	l := g.leader()
-	const keys = state.WakeSlice + 1000
+	const keys = state.WakeBatchSize + 1000
 	for i := range keys {
 		g.submit(l, fmt.Sprintf("many/%05d", i), "v")
 	}
@@ -29,7 +29,7 @@ func TestWhatALargeDeletionLeavesToDoIsDone(t *testing.T) {
 		l.View().KV.Get(fmt.Sprintf("many/%05d", i), w)
 		waiters = append(waiters, w)
 	}
-	asleep := func() (n int) {
+	countBlocked := func() (n int) {
 		for _, w := range waiters {
 			if !w.Fired() {
 				n++
@@ -40,11 +40,11 @@ func TestWhatALargeDeletionLeavesToDoIsDone(t *testing.T) {
 	g.nextID++
 	l.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: "many/"}))
 	g.drain()
-	if n := l.View().KV.Len(); n != 0 || asleep() == 0 || !l.View().KV.Untidy() {
-		t.Errorf("at once: %d keys are left, %d still wait, entries are kept: %v", n, asleep(), l.View().KV.Untidy())
+	if n := l.View().KV.Len(); n != 0 || countBlocked() == 0 || !l.View().KV.Untidy() {
+		t.Errorf("at once: %d keys are left, %d still wait, entries are kept: %v", n, countBlocked(), l.View().KV.Untidy())
 	}
-	g.until("all are awake", time.Second, func() bool { return asleep() == 0 })
-	g.until("no entry is kept", time.Second, func() bool { return !l.View().KV.Untidy() })
+	g.waitUntil("all are awake", time.Second, func() bool { return countBlocked() == 0 })
+	g.waitUntil("no entry is kept", time.Second, func() bool { return !l.View().KV.Untidy() })
 	if l.needsCleanup() || l.View().KV.Tombstones() != keys {
 		t.Errorf("in the end: chores: %v, %d tombstones, want %d", l.needsCleanup(), l.View().KV.Tombstones(), keys)
 	}

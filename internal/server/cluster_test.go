@@ -15,39 +15,39 @@ import (
 	"praetor/swim"
 )
 
-// group is a cluster in one thread: messages arrive at once, fsync takes no
+// testGroup is a cluster in one thread: messages arrive at once, fsync takes no
 // time, and only step moves the clock. Package sim has the harder world; this
 // one is for what a single promise of this package needs.
-type group struct {
-	t       *testing.T
-	now     time.Duration
-	nodes   []*node
-	answers map[RequestID][]Answer
-	nextID  RequestID
-	frozen  bool // messages between servers stay in held
-	held    []heldPeer
+type testGroup struct {
+	t            *testing.T
+	now          time.Duration
+	nodes        []*node
+	responses    map[RequestID][]Response
+	nextID       RequestID
+	holdMessages bool // messages between servers stay in held
+	held         []heldMessage
 }
 
 type node struct {
 	*Server
-	up  bool
-	cut bool // hears and says nothing
+	up          bool
+	partitioned bool // hears and says nothing
 
-	client bool // says and hears nothing on the server port
-	mute   bool // says and hears nothing in gossip
+	noServerPort bool // says and hears nothing on the server port
+	noGossip     bool // says and hears nothing in gossip
 
-	hangs bool // its disk does, from the next entry on
-	hung  bool
+	diskHangs bool // its disk does, from the next entry on
+	diskHung  bool
 
-	slow  bool       // loads only what it is told to
-	loads []loadable // that wait
+	manualLoads bool          // loads only what it is told to
+	loads       []pendingLoad // that wait
 
-	resigned bool
-	log      diskLog
-	trace    []string
-	fatal    error
-	tasks    []*SnapshotTask
-	members  []swim.Event
+	readyToStop bool
+	log         diskLog
+	trace       []string
+	fatal       error
+	tasks       []*SnapshotTask
+	events      []swim.Event
 }
 
 // diskLog is what a node has made durable.
@@ -57,23 +57,23 @@ type diskLog struct {
 	incoming bytes.Buffer
 }
 
-// loadable is a LoadTask with what was on the disk for it.
-type loadable struct {
+// pendingLoad is a LoadTask with what was on the disk for it.
+type pendingLoad struct {
 	task *LoadTask
 	view *state.View
 	err  error
 }
 
-// load ends the LoadTask that has waited longest.
-func (g *group) load(n *node) {
+// finishLoad ends the LoadTask that has waited longest.
+func (g *testGroup) finishLoad(n *node) {
 	l := n.loads[0]
 	n.loads = n.loads[1:]
 	if old := n.Loaded(g.now, l.task, l.view, l.err); old != nil {
-		old.Abandon()
+		old.WakeAll()
 	}
 }
 
-type heldPeer struct {
+type heldMessage struct {
 	from *node
 	m    PeerMessage
 }
@@ -98,10 +98,10 @@ func (d *diskLog) write(w raft.Write) {
 	}
 }
 
-func newGroup(t *testing.T, n int, change func(i int, c *Config)) *group {
-	g := &group{t: t, answers: map[RequestID][]Answer{}}
+func newGroup(t *testing.T, n int, configure func(i int, c *Config)) *testGroup {
+	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
 	for i := range n {
-		g.start(i, change, diskLog{})
+		g.start(i, configure, diskLog{})
 	}
 	for i := 1; i < n; i++ {
 		g.nodes[i].Join(g.now, g.nodes[0].cfg.Gossip.Addr)
@@ -111,7 +111,7 @@ func newGroup(t *testing.T, n int, change func(i int, c *Config)) *group {
 }
 
 // start starts node i on what d holds; a new one, or again.
-func (g *group) start(i int, change func(i int, c *Config), d diskLog) *node {
+func (g *testGroup) start(i int, configure func(i int, c *Config), d diskLog) *node {
 	ip := netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)})
 	gossip := swim.DefaultLAN()
 	gossip.Addr = netip.AddrPortFrom(ip, 8301)
@@ -122,8 +122,8 @@ func (g *group) start(i int, change func(i int, c *Config), d diskLog) *node {
 		Rand:  rand.New(rand.NewPCG(uint64(i), uint64(len(d.stored.Entries)))),
 		Trace: func(e TraceEvent) { n.trace = append(n.trace, e.What) },
 	}
-	if change != nil {
-		change(i, &c)
+	if configure != nil {
+		configure(i, &c)
 	}
 	var err error
 	if n.Server, err = New(g.now, c, d.stored, d.snapshot); err != nil {
@@ -138,7 +138,7 @@ func (g *group) start(i int, change func(i int, c *Config), d diskLog) *node {
 	return n
 }
 
-func (g *group) find(match func(*node) bool) *node {
+func (g *testGroup) find(match func(*node) bool) *node {
 	for _, n := range g.nodes {
 		if n.up && match(n) {
 			return n
@@ -148,18 +148,18 @@ func (g *group) find(match func(*node) bool) *node {
 }
 
 // drain carries effects out until nobody has any.
-func (g *group) drain() {
-	for again := true; again; {
-		again = false
+func (g *testGroup) drain() {
+	for progress := true; progress; {
+		progress = false
 		for _, n := range g.nodes {
-			if n.up && g.carryOut(n) {
-				again = true
+			if n.up && g.applyEffects(n) {
+				progress = true
 			}
 		}
 	}
 }
 
-func (g *group) carryOut(n *node) (did bool) {
+func (g *testGroup) applyEffects(n *node) (progress bool) {
 	e := n.Effects(g.now)
 	for _, p := range e.SnapshotParts {
 		if p.Offset == 0 {
@@ -168,44 +168,44 @@ func (g *group) carryOut(n *node) (did bool) {
 		n.log.incoming.Write(p.Data)
 	}
 	for _, w := range e.Writes {
-		if n.hung = n.hung || n.hangs && len(w.Entries) > 0; n.hung {
+		if n.diskHung = n.diskHung || n.diskHangs && len(w.Entries) > 0; n.diskHung {
 			break
 		}
 		n.log.write(w)
 		n.Persisted(g.now, w.ID)
-		did = true
+		progress = true
 	}
 	for _, t := range e.Loads {
-		l := loadable{task: t, view: n.log.snapshot}
+		l := pendingLoad{task: t, view: n.log.snapshot}
 		if t.Source != nil {
 			l.view, l.err = t.Load(t.Source)
 		}
 		n.loads = append(n.loads, l)
 	}
 	for _, m := range e.Peers {
-		did = true
-		if g.frozen {
-			g.held = append(g.held, heldPeer{n, m})
+		progress = true
+		if g.holdMessages {
+			g.held = append(g.held, heldMessage{n, m})
 		} else {
 			g.deliver(n, m)
 		}
 	}
 	for _, p := range e.Packets {
-		if to := g.at(p.To); to != nil && !n.cut && !n.mute {
+		if to := g.nodeAt(p.To); to != nil && !n.partitioned && !n.noGossip {
 			to.Packet(g.now, n.cfg.Gossip.Addr, p.Data)
-			did = true
+			progress = true
 		}
 	}
 	for _, s := range e.Streams {
 		g.exchange(n, s)
-		did = true
+		progress = true
 	}
 	for _, r := range e.SnapshotReads {
 		g.readSnapshot(n, r)
-		did = true
+		progress = true
 	}
-	for _, a := range e.Answers {
-		g.answers[a.ID] = append(g.answers[a.ID], a)
+	for _, resp := range e.Responses {
+		g.responses[resp.ID] = append(g.responses[resp.ID], resp)
 	}
 	if e.Snapshot != nil {
 		n.tasks = append(n.tasks, e.Snapshot)
@@ -213,23 +213,23 @@ func (g *group) carryOut(n *node) (did bool) {
 	for _, wake := range e.Wake {
 		wake()
 	}
-	did = did || n.behind()
-	for len(n.loads) > 0 && !n.slow {
-		g.load(n)
-		did = true
+	progress = progress || n.hasBacklog()
+	for len(n.loads) > 0 && !n.manualLoads {
+		g.finishLoad(n)
+		progress = true
 	}
-	n.members = append(n.members, e.Events...)
-	n.resigned = n.resigned || e.Resigned
+	n.events = append(n.events, e.Events...)
+	n.readyToStop = n.readyToStop || e.ReadyToStop
 	if e.Fatal != nil {
 		n.fatal, n.up = e.Fatal, false
 	}
-	return did
+	return progress
 }
 
 // deliver takes a message through its encoded form to whom it is for.
-func (g *group) deliver(from *node, m PeerMessage) {
+func (g *testGroup) deliver(from *node, m PeerMessage) {
 	to := g.find(func(n *node) bool { return n.cfg.ID == m.To })
-	if to == nil || to.cut || from.cut || to.client || from.client {
+	if to == nil || to.partitioned || from.partitioned || to.noServerPort || from.noServerPort {
 		from.Undelivered(g.now, m)
 		return
 	}
@@ -240,13 +240,13 @@ func (g *group) deliver(from *node, m PeerMessage) {
 	to.ReceivePeer(g.now, from.cfg.ID, body)
 }
 
-func (g *group) at(addr netip.AddrPort) *node {
-	return g.find(func(n *node) bool { return n.cfg.Gossip.Addr == addr && !n.cut && !n.mute })
+func (g *testGroup) nodeAt(addr netip.AddrPort) *node {
+	return g.find(func(n *node) bool { return n.cfg.Gossip.Addr == addr && !n.partitioned && !n.noGossip })
 }
 
-func (g *group) exchange(n *node, s swim.Stream) {
-	to := g.at(s.To)
-	if to == nil || n.cut || n.mute {
+func (g *testGroup) exchange(n *node, s swim.Stream) {
+	to := g.nodeAt(s.To)
+	if to == nil || n.partitioned || n.noGossip {
 		n.StreamReply(g.now, s.ID, nil, fmt.Errorf("nobody at %v", s.To))
 		return
 	}
@@ -254,7 +254,7 @@ func (g *group) exchange(n *node, s swim.Stream) {
 	n.StreamReply(g.now, s.ID, b, err)
 }
 
-func (g *group) readSnapshot(n *node, r raft.SnapshotRead) {
+func (g *testGroup) readSnapshot(n *node, r raft.SnapshotRead) {
 	var buf bytes.Buffer
 	if err := state.SaveView(&buf, n.log.snapshot); err != nil {
 		g.t.Fatal(err)
@@ -264,8 +264,8 @@ func (g *group) readSnapshot(n *node, r raft.SnapshotRead) {
 	n.SnapshotData(g.now, r, b, int(r.Offset)+len(b) == buf.Len(), nil)
 }
 
-// step lets time pass, from deadline to deadline.
-func (g *group) step(d time.Duration) {
+// advance lets time pass, from deadline to deadline.
+func (g *testGroup) advance(d time.Duration) {
 	end := g.now + d
 	for {
 		next := end
@@ -287,34 +287,34 @@ func (g *group) step(d time.Duration) {
 	}
 }
 
-// until lets time pass until ok, at most so long.
-func (g *group) until(what string, most time.Duration, ok func() bool) {
+// waitUntil lets time pass until ok, at most so long.
+func (g *testGroup) waitUntil(description string, timeout time.Duration, cond func() bool) {
 	g.t.Helper()
-	for end := g.now + most; !ok(); g.step(10 * time.Millisecond) {
+	for end := g.now + timeout; !cond(); g.advance(10 * time.Millisecond) {
 		if g.now > end {
-			g.t.Fatalf("after %v still not: %s", most, what)
+			g.t.Fatalf("after %v still not: %s", timeout, description)
 		}
 	}
 }
 
 // leader waits for one.
-func (g *group) leader() *node {
+func (g *testGroup) leader() *node {
 	g.t.Helper()
 	var l *node
-	g.until("there is a leader", 10*time.Second, func() bool {
-		l = g.find(func(n *node) bool { return !n.cut && n.isLeader() && n.raft.LeaseUntil() > g.now })
+	g.waitUntil("there is a leader", 10*time.Second, func() bool {
+		l = g.find(func(n *node) bool { return !n.partitioned && n.isLeader() && n.raft.LeaseUntil() > g.now })
 		return l != nil
 	})
 	return l
 }
 
-func (g *group) follower() *node {
+func (g *testGroup) follower() *node {
 	g.leader()
 	return g.find(func(n *node) bool { return !n.isLeader() && n.raft.Leader() != "" })
 }
 
 // submit asks n for a write, without waiting.
-func (g *group) submit(n *node, key, value string) RequestID {
+func (g *testGroup) submit(n *node, key, value string) RequestID {
 	g.nextID++
 	n.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpSet, Key: key, Value: []byte(value)}))
 	g.drain()
@@ -322,30 +322,30 @@ func (g *group) submit(n *node, key, value string) RequestID {
 }
 
 // put writes and waits for the answer.
-func (g *group) put(n *node, key, value string) Answer {
+func (g *testGroup) put(n *node, key, value string) Response {
 	g.t.Helper()
 	return g.wait(g.submit(n, key, value))
 }
 
 // wait waits for the one answer of a request.
-func (g *group) wait(id RequestID) Answer {
+func (g *testGroup) wait(id RequestID) Response {
 	g.t.Helper()
-	g.until("an answer", 20*time.Second, func() bool { return len(g.answers[id]) > 0 })
-	if n := len(g.answers[id]); n != 1 {
-		g.t.Fatalf("request %d has %d answers: %v", id, n, g.answers[id])
+	g.waitUntil("an answer", 20*time.Second, func() bool { return len(g.responses[id]) > 0 })
+	if n := len(g.responses[id]); n != 1 {
+		g.t.Fatalf("request %d has %d answers: %v", id, n, g.responses[id])
 	}
-	return g.answers[id][0]
+	return g.responses[id][0]
 }
 
 // read waits for a barrier on n and then looks.
-func (g *group) read(n *node, key string, mode state.ReadMode) (string, error) {
+func (g *testGroup) read(n *node, key string, mode state.ReadMode) (string, error) {
 	g.t.Helper()
 	g.nextID++
 	id := g.nextID
 	n.Barrier(g.now, id, mode)
 	g.drain()
-	if a := g.wait(id); a.Err != nil {
-		return "", a.Err
+	if resp := g.wait(id); resp.Err != nil {
+		return "", resp.Err
 	}
 	e, _ := n.View().KV.Get(key, nil)
 	if e == nil {

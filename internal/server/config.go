@@ -28,9 +28,9 @@ type Config struct {
 	// of its cluster may not have started yet.
 	HoldBootstrap bool
 
-	// MeetTimeout is how long a restarted server waits to hear of all voters in gossip
+	// DiscoveryTimeout is how long a restarted server waits to hear of all voters in gossip
 	// before it campaigns. One of them may have recovered the cluster meanwhile.
-	MeetTimeout time.Duration
+	DiscoveryTimeout time.Duration
 
 	Recovery *Recovery // not nil: an operator has asked for a recovery
 	Mark     Mark      // the last result of Server.Mark before the restart, if any
@@ -72,7 +72,7 @@ type TraceEvent struct {
 	Gossip *swim.TraceEvent // the step of gossip that this tells of, or nil
 }
 
-func (c *Config) fill() {
+func (c *Config) setDefaults() {
 	setDefault(&c.Level, state.NewestLevel)
 	setDefault(&c.HoldTimeout, DefaultHoldTimeout)
 	setDefault(&c.ReconcileInterval, DefaultReconcileInterval)
@@ -89,12 +89,12 @@ func (s *Server) Tune(c Config) error {
 	if err := s.raft.Tune(c.Raft); err != nil {
 		return err
 	}
-	c.fill()
+	c.setDefaults()
 	r := &s.cfg.Raft
 	r.ElectionTimeoutMin, r.ElectionTimeoutMax, r.KeepEntries = c.Raft.ElectionTimeoutMin, c.Raft.ElectionTimeoutMax, c.Raft.KeepEntries
 	if c.SnapshotEntries != s.cfg.SnapshotEntries || c.SnapshotInterval != s.cfg.SnapshotInterval {
 		s.cfg.SnapshotEntries, s.cfg.SnapshotInterval = c.SnapshotEntries, c.SnapshotInterval
-		s.snapshots.at = 0 // schedule the next snapshot again
+		s.snapshots.nextAt = 0 // schedule the next snapshot again
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func setDefault[T comparable](p *T, v T) {
 
 func (s *Server) raftConfig() raft.Config {
 	c := s.cfg.Raft
-	c.ID, c.Rand = s.cfg.ID, s.ownRand()
+	c.ID, c.Rand = s.cfg.ID, s.newRand()
 	if s.cfg.Trace != nil {
 		c.Trace = func(e raft.TraceEvent) {
 			s.cfg.Trace(TraceEvent{At: e.At, Node: s.cfg.Name, Term: e.Term, What: "raft: " + e.What})
@@ -117,10 +117,10 @@ func (s *Server) raftConfig() raft.Config {
 	return c
 }
 
-// ownRand returns a source of random numbers for one core. Raft and gossip have
+// newRand returns a source of random numbers for one core. Raft and gossip have
 // separate ones, so that one more gossip packet does not change an election
 // timeout.
-func (s *Server) ownRand() *rand.Rand {
+func (s *Server) newRand() *rand.Rand {
 	return rand.New(rand.NewPCG(s.cfg.Rand.Uint64(), s.cfg.Rand.Uint64()))
 }
 

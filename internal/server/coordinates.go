@@ -13,9 +13,9 @@ import (
 // The rate at which a server writes the coordinates of nodes. There are many,
 // and none is worth a log entry of its own, so they are written in batches.
 const (
-	coordinatesEvery = 5 * time.Second
-	coordinatesBatch = 128                  // coordinates in one command
-	maxCoordinates   = 5 * coordinatesBatch // that may wait; further nodes are ignored until the next batch is written
+	coordinateWriteInterval = 5 * time.Second
+	coordinateBatchSize     = 128                     // coordinates in one command
+	maxPendingCoordinates   = 5 * coordinateBatchSize // that may wait; further nodes are ignored until the next batch is written
 )
 
 // coordinates are the coordinates that wait to be written.
@@ -29,7 +29,7 @@ type coordinates struct {
 // one.
 func (s *Server) Locate(now time.Duration, node string, c coordinate.Coordinate) {
 	p := &s.coordinates
-	if _, known := p.waiting[node]; known || len(p.waiting) < maxCoordinates {
+	if _, known := p.waiting[node]; known || len(p.waiting) < maxPendingCoordinates {
 		p.waiting[node] = c
 	}
 	s.writeCoordinates(now)
@@ -41,18 +41,18 @@ func (s *Server) writeCoordinates(now time.Duration) {
 	if len(p.waiting) == 0 || p.due > now {
 		return
 	}
-	p.due = now + coordinatesEvery
+	p.due = now + coordinateWriteInterval
 	var all []catalog.Coordinate
 	for _, node := range slices.Sorted(maps.Keys(p.waiting)) {
 		all = append(all, catalog.Coordinate{Node: node, Coord: p.waiting[node]})
 	}
 	clear(p.waiting)
-	for batch := range slices.Chunk(all, coordinatesBatch) {
-		if s.writes.live >= s.cfg.MaxRequests {
+	for batch := range slices.Chunk(all, coordinateBatchSize) {
+		if s.writes.pending >= s.cfg.MaxRequests {
 			return
 		}
-		s.admit(now, &write{
-			internal: new(Answer), deadline: now + s.cfg.HoldTimeout,
+		s.addWrite(now, &write{
+			internal: new(Response), deadline: now + s.cfg.HoldTimeout,
 			cmd: state.CatalogCommand(catalog.Command{Op: catalog.OpLocate, Coordinates: batch}),
 		})
 	}

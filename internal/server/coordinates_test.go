@@ -10,15 +10,15 @@ import (
 	"praetor/swim/coordinate"
 )
 
-func placeAt(x float64) coordinate.Coordinate {
+func coordinateAt(x float64) coordinate.Coordinate {
 	c := coordinate.Origin()
 	c.Vec[0] = x
 	return c
 }
 
-// located returns how many nodes have a coordinate in n's catalog, and that of
+// coordinateStats returns how many nodes have a coordinate in n's catalog, and that of
 // one of them.
-func (n *node) located(name string) (all int, x float64) {
+func (n *node) coordinateStats(name string) (count int, x float64) {
 	list, _ := n.View().Catalog.Coordinates(nil)
 	if c, _ := n.View().Catalog.Coordinate(name, nil); c != nil {
 		x = c.Coord.Vec[0]
@@ -26,9 +26,9 @@ func (n *node) located(name string) (all int, x float64) {
 	return len(list), x
 }
 
-// TestCoordinatesGoIntoTheLogInBatches: the first at once, those after it
+// TestCoordinatesAreWrittenInBatches: the first at once, those after it
 // together, 128 in an entry; told to a follower they get to all servers.
-func TestCoordinatesGoIntoTheLogInBatches(t *testing.T) {
+func TestCoordinatesAreWrittenInBatches(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	follower := g.follower()
 	const nodes = 300
@@ -40,17 +40,17 @@ func TestCoordinatesGoIntoTheLogInBatches(t *testing.T) {
 	before := follower.View().Index
 	for round := range 2 {
 		for i := range nodes {
-			follower.Locate(g.now, fmt.Sprint("web-", i), placeAt(float64(round+1)))
+			follower.Locate(g.now, fmt.Sprint("web-", i), coordinateAt(float64(round+1)))
 			g.drain()
 		}
 	}
-	if all, _ := follower.located(""); all != 1 {
-		t.Errorf("%d nodes are located at once, want the first one", all)
+	if count, _ := follower.coordinateStats(""); count != 1 {
+		t.Errorf("%d nodes are located at once, want the first one", count)
 	}
-	g.step(coordinatesEvery)
+	g.advance(coordinateWriteInterval)
 	for _, n := range g.nodes {
-		if all, x := n.located("WEB-7"); all != nodes || x != 2 {
-			t.Errorf("%s: %d nodes are located, web-7 at %v; want %d, and the last that was told", n.cfg.Name, all, x, nodes)
+		if count, x := n.coordinateStats("WEB-7"); count != nodes || x != 2 {
+			t.Errorf("%s: %d nodes are located, web-7 at %v; want %d, and the last that was told", n.cfg.Name, count, x, nodes)
 		}
 	}
 	if entries := follower.View().Index - before; entries < 4 || entries > 8 { // 1 + 3, and what else happens
@@ -58,22 +58,22 @@ func TestCoordinatesGoIntoTheLogInBatches(t *testing.T) {
 	}
 }
 
-// TestCoordinatesWaitWithinABound: a server that cannot write, or is told of
+// TestPendingCoordinatesAreLimited: a server that cannot write, or is told of
 // more nodes than it may write, keeps so many and no more.
-func TestCoordinatesWaitWithinABound(t *testing.T) {
+func TestPendingCoordinatesAreLimited(t *testing.T) {
 	g := newGroup(t, 1, nil) // no cluster, no leader
 	n := g.nodes[0]
-	n.Locate(g.now, "first", placeAt(1))
-	for i := range 3 * maxCoordinates {
-		n.Locate(g.now, fmt.Sprint(i), placeAt(1))
+	n.Locate(g.now, "first", coordinateAt(1))
+	for i := range 3 * maxPendingCoordinates {
+		n.Locate(g.now, fmt.Sprint(i), coordinateAt(1))
 	}
-	if len(n.coordinates.waiting) != maxCoordinates {
+	if len(n.coordinates.waiting) != maxPendingCoordinates {
 		t.Errorf("%d wait", len(n.coordinates.waiting))
 	}
 	for range 10 {
-		g.step(coordinatesEvery + time.Second)
+		g.advance(coordinateWriteInterval + time.Second)
 	}
-	if n.writes.live != 0 || len(g.answers) != 0 {
-		t.Errorf("%d writes are under way after a minute, %d were answered", n.writes.live, len(g.answers))
+	if n.writes.pending != 0 || len(g.responses) != 0 {
+		t.Errorf("%d writes are under way after a minute, %d were answered", n.writes.pending, len(g.responses))
 	}
 }

@@ -30,18 +30,18 @@ import (
 // later.
 const outputDeferred = "Agent has left; the node stays until the sessions end that only time can end"
 
-// remove returns the command that deregisters a node now, or the one that marks
+// removalCommand returns the command that deregisters a node now, or the one that marks
 // it to be deregistered later, or nil if it is marked already.
-func (s *Server) remove(now time.Duration, node *catalog.Node) []byte {
+func (s *Server) removalCommand(now time.Duration, node *catalog.Node) []byte {
 	if !hasTimedSession(s.machine.View.KV, node.Node) {
 		if s.isDeferred(node) {
 			s.trace(now, "catalog: lets %s go, whose last session has ended", node.Node)
 		}
 		return state.DeregisterCommand(catalog.Deregistration{Node: node.Node})
 	}
-	keepsForSessions.Hit()
+	deregistrationDeferred.Hit()
 	s.duties.deferred[node.Node] = true
-	return s.correctHealth(now, node, catalog.Critical, outputDeferred)
+	return s.reconcileHealth(now, node, catalog.Critical, outputDeferred)
 }
 
 // hasTimedSession reports whether a node has a session that only time may end.
@@ -56,23 +56,23 @@ func (s *Server) isDeferred(node *catalog.Node) bool {
 	return c != nil && c.Output == outputDeferred
 }
 
-// markDeferred marks those nodes to be compared with gossip again.
-func (d *duties) markDeferred() {
+// requeueDeferred marks those nodes to be compared with gossip again.
+func (d *duties) requeueDeferred() {
 	maps.Copy(d.dirty, d.deferred)
 	clear(d.deferred)
 }
 
-// enterReplaced puts a client's command into the log, and returns its index.
-func (s *Server) enterReplaced(now time.Duration, kind state.CommandKind, cmd []byte) (raft.Index, raft.Term, error) {
-	cmds := s.replacements(kind, cmd)
-	first, term, err := s.enter(now, cmds...)
+// proposeRewritten puts a client's command into the log, and returns its index.
+func (s *Server) proposeRewritten(now time.Duration, kind state.CommandKind, cmd []byte) (raft.Index, raft.Term, error) {
+	cmds := s.rewriteCommand(kind, cmd)
+	first, term, err := s.proposeCommands(now, cmds...)
 	return first + raft.Index(len(cmds)-1), term, err
 }
 
-// replacements returns the commands to write in place of a client's command. If a
+// rewriteCommand returns the commands to write in place of a client's command. If a
 // client deregisters a node that has to stay for a while, the node is marked.
 // If a client registers a marked node again, the mark is removed.
-func (s *Server) replacements(kind state.CommandKind, cmd []byte) [][]byte {
+func (s *Server) rewriteCommand(kind state.CommandKind, cmd []byte) [][]byte {
 	keys := s.machine.View.KV
 	if kind != state.KindCatalog || !keys.HasSessions() {
 		return [][]byte{cmd}
@@ -85,17 +85,17 @@ func (s *Server) replacements(kind state.CommandKind, cmd []byte) [][]byte {
 		return [][]byte{state.CatalogCommand(healthCommand(node, catalog.Critical, outputDeferred))}
 	case c.Op == catalog.OpRegister:
 		node, _ := s.machine.View.Catalog.Node(r.Node.Node, nil)
-		if _, member := s.Pool.Member(r.Node.Node); node != nil && !member && s.isDeferred(node) {
+		if _, isMember := s.Pool.Member(r.Node.Node); node != nil && !isMember && s.isDeferred(node) {
 			return [][]byte{state.DeregisterCommand(catalog.Deregistration{Node: node.Node, CheckID: catalog.SerfHealth}), cmd}
 		}
 	}
 	return [][]byte{cmd}
 }
 
-// refuseDeletions returns errors for a transaction that deletes or renames a node which has
+// checkTxnDeletions returns errors for a transaction that deletes or renames a node which has
 // to stay for a while. A transaction takes effect as a whole and at once, so it
 // must fail.
-func (s *Server) refuseDeletions(kind state.CommandKind, payload []byte) (errs []state.OpError) {
+func (s *Server) checkTxnDeletions(kind state.CommandKind, payload []byte) (errs []state.OpError) {
 	v := s.machine.View
 	if kind != state.KindTxn || !v.KV.HasSessions() {
 		return nil

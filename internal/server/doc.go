@@ -47,7 +47,7 @@
 //   - recovery.go: the survivors form it again after a majority is lost
 //   - snapshot.go, loadsnapshot.go: the state is saved, and read again
 //   - upgrade.go: servers of several releases work together
-//   - transfer.go, resign.go, withdraw.go: a server hands over, stops, or leaves
+//   - transfer.go, shutdown.go, leave.go: a server hands over, stops, or leaves
 //
 // Package roster, beneath this one, is how agents find the servers in gossip.
 //

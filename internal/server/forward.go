@@ -72,10 +72,10 @@ func (s *Server) receiveForward(now time.Duration, from raft.NodeID, f *Forward)
 	switch {
 	case len(f.Cmd) > state.MaxCommand:
 		s.send(from, PeerBody{Reply: &Reply{ID: f.ID, Code: codeTooLarge}})
-	case s.writes.live >= s.cfg.MaxRequests:
+	case s.writes.pending >= s.cfg.MaxRequests:
 		s.send(from, PeerBody{Reply: &Reply{ID: f.ID, Code: codeBusy}})
 	default:
-		s.admit(now, w)
+		s.addWrite(now, w)
 	}
 }
 
@@ -90,7 +90,7 @@ func (s *Server) receiveReply(now time.Duration, from raft.NodeID, r *Reply) {
 		s.awaitOldLeader(now) // it is still replying
 	}
 	if r.Code == codeNotLeader || r.Code == codeNoLeader {
-		sendsBack.Hit()
+		forwardHitNonLeader.Hit()
 		s.retryLater(w)
 		if l := s.raft.Leader(); l != "" && l != from {
 			s.redispatch(now) // another server leads, and this one knows which
@@ -108,7 +108,7 @@ const orphanHeartbeats = 10
 // awaitOldLeader starts that period. It is called when a new leader is known.
 func (s *Server) awaitOldLeader(now time.Duration) {
 	if len(s.writes.forwarded) > 0 {
-		s.writes.orphansAt = now + orphanHeartbeats*s.heartbeat()
+		s.writes.orphansAt = now + orphanHeartbeats*s.heartbeatInterval()
 	}
 }
 
@@ -143,7 +143,7 @@ func (s *Server) Undelivered(now time.Duration, m PeerMessage) {
 		return
 	}
 	if w, ok := s.writes.forwarded[m.Body.Forward.ID]; ok {
-		cannotForward.Hit()
+		forwardUndelivered.Hit()
 		s.retryLater(w)
 	}
 }
@@ -153,7 +153,7 @@ func (s *Server) Undelivered(now time.Duration, m PeerMessage) {
 func (s *Server) PeerLost(now time.Duration, id raft.NodeID) {
 	for _, w := range s.writes.all { // in order of arrival
 		if w.stage == forwarded && w.to == id {
-			losesForward.Hit()
+			forwardConnectionLost.Hit()
 			s.finish(w, state.Result{}, state.ErrLeadershipLost)
 		}
 	}

@@ -35,33 +35,33 @@ func savedState(t *testing.T, v *state.View) []byte {
 	return b.Bytes()
 }
 
-// uploadOf are the commands of a whole restore, in parts of 50 bytes, as
+// legacyRestoreCommands are the commands of a whole restore, in parts of 50 bytes, as
 // servers of the first release know it.
-func uploadOf(saved []byte) (cmds [][]byte) {
+func legacyRestoreCommands(saved []byte) (cmds [][]byte) {
 	cmds = append(cmds, state.BeginRestoreCommand(7, uint64(len(saved))))
-	for at := 0; at < len(saved); at += 50 {
-		cmds = append(cmds, state.RestorePartCommand(7, uint64(at), saved[at:min(at+50, len(saved))]))
+	for offset := 0; offset < len(saved); offset += 50 {
+		cmds = append(cmds, state.RestoreChunkCommand(7, uint64(offset), saved[offset:min(offset+50, len(saved))]))
 	}
 	return append(cmds, state.CommitRestoreCommand(7, sha256.Sum256(saved)))
 }
 
-// backupOf are the commands of a whole restore, in parts of 50 bytes.
-func backupOf(saved []byte) (cmds [][]byte) {
-	for at := 0; at < len(saved); at += 50 {
-		cmds = append(cmds, state.BackupPartCommand(7, uint64(at), saved[at:min(at+50, len(saved))]))
+// restoreCommands are the commands of a whole restore, in parts of 50 bytes.
+func restoreCommands(saved []byte) (cmds [][]byte) {
+	for offset := 0; offset < len(saved); offset += 50 {
+		cmds = append(cmds, state.BackupChunkCommand(7, uint64(offset), saved[offset:min(offset+50, len(saved))]))
 	}
-	return append(cmds, state.WholeBackupCommand(7, uint64(len(saved)), sha256.Sum256(saved)), state.RestoreBackupCommand(7))
+	return append(cmds, state.CompleteBackupCommand(7, uint64(len(saved)), sha256.Sum256(saved)), state.RestoreBackupCommand(7))
 }
 
 // keysAndNodes lists what a state holds, without the indexes.
-func keysAndNodes(v *state.View) (c []string) {
+func keysAndNodes(v *state.View) (lines []string) {
 	keys, _ := v.KV.List("", nil)
 	for _, e := range keys {
-		c = append(c, fmt.Sprintf("%s=%s", e.Key, e.Value))
+		lines = append(lines, fmt.Sprintf("%s=%s", e.Key, e.Value))
 	}
 	nodes, _ := v.Catalog.Nodes(nil)
 	for _, n := range nodes {
-		c = append(c, fmt.Sprintf("%s %s %s", n.Node, n.ID, n.Address))
+		lines = append(lines, fmt.Sprintf("%s %s %s", n.Node, n.ID, n.Address))
 	}
-	return c
+	return lines
 }

@@ -25,8 +25,8 @@ type LoadTask struct {
 	Source io.Reader
 	Size   int64 // of Source, in bytes
 
-	// use takes in the outcome, and returns the View that it replaced, or nil.
-	use func(now time.Duration, v *state.View, err error) (replaced *state.View)
+	// onLoaded takes in the outcome, and returns the View that it replaced, or nil.
+	onLoaded func(now time.Duration, v *state.View, err error) (replaced *state.View)
 
 	backup *state.Backup // the backup that Source reads; nil: it is a snapshot
 }
@@ -42,7 +42,7 @@ func (t *LoadTask) Load(src io.Reader) (*state.View, error) {
 // Loaded reports the outcome of a LoadTask. If it returns a View, that was
 // replaced: the driver calls Abandon on it, on another goroutine.
 func (s *Server) Loaded(now time.Duration, t *LoadTask, v *state.View, err error) (replaced *state.View) {
-	return t.use(now, v, err)
+	return t.onLoaded(now, v, err)
 }
 
 // loading is a state that will replace the View.
@@ -51,17 +51,17 @@ type loading struct {
 	waiting []raft.Entry // committed entries to apply once it is loaded or, without a task, in the next turns
 }
 
-// applySlice is how many entries are applied in one turn of the loop. After a
+// maxApplyBatch is how many entries are applied in one turn of the loop. After a
 // restart there may be hundreds of thousands, and the server must not be silent
 // for that long.
-const applySlice = 2048
+const maxApplyBatch = 2048
 
-// behind reports whether entries wait that can be applied now.
-func (s *Server) behind() bool { return s.loading.task == nil && len(s.loading.waiting) > 0 }
+// hasBacklog reports whether entries wait that can be applied now.
+func (s *Server) hasBacklog() bool { return s.loading.task == nil && len(s.loading.waiting) > 0 }
 
-// catchUp applies some of the waiting entries.
-func (s *Server) catchUp(now time.Duration) {
-	if s.behind() {
+// applyBacklog applies some of the waiting entries.
+func (s *Server) applyBacklog(now time.Duration) {
+	if s.hasBacklog() {
 		waiting := s.loading.waiting
 		s.loading = loading{}
 		s.apply(now, waiting)
@@ -69,11 +69,11 @@ func (s *Server) catchUp(now time.Duration) {
 	}
 }
 
-// install asks the driver to load the leader's snapshot, which will replace the
+// installSnapshot asks the driver to load the leader's snapshot, which will replace the
 // state. An older snapshot that is still being loaded is forgotten.
-func (s *Server) install(now time.Duration, meta *raft.SnapshotMeta) {
+func (s *Server) installSnapshot(now time.Duration, meta *raft.SnapshotMeta) {
 	t := new(LoadTask)
-	t.use = func(now time.Duration, v *state.View, err error) (replaced *state.View) {
+	t.onLoaded = func(now time.Duration, v *state.View, err error) (replaced *state.View) {
 		if t != s.loading.task {
 			return nil // a newer snapshot has replaced it
 		}
@@ -84,21 +84,21 @@ func (s *Server) install(now time.Duration, meta *raft.SnapshotMeta) {
 			s.out.Fatal = fmt.Errorf("server: load the leader's snapshot at %d: %w", meta.Index, err)
 			return nil
 		}
-		return s.replace(now, v)
+		return s.replaceView(now, v)
 	}
 	s.loading = loading{task: t}
-	s.holdBack(now)
+	s.updateAbstention(now)
 	s.out.Loads = append(s.out.Loads, t)
-	s.skipWrites(meta.Index)
+	s.failWritesThrough(meta.Index)
 	s.trace(now, "snapshot: loads the leader's at %d", meta.Index)
 }
 
-// replace makes v the View. The entries that have waited for it are applied
+// replaceView makes v the View. The entries that have waited for it are applied
 // next.
-func (s *Server) replace(now time.Duration, v *state.View) (replaced *state.View) {
+func (s *Server) replaceView(now time.Duration, v *state.View) (replaced *state.View) {
 	replaced, waiting := s.machine.View, s.loading.waiting
 	s.machine.View, s.loading = v, loading{waiting: waiting}
-	s.holdBack(now)
+	s.updateAbstention(now)
 	s.snapshots = snapshots{last: v.Index, writing: s.snapshots.writing}
 	s.published.Store(v)
 	s.trace(now, "snapshot: state replaced by the leader's at %d, with %d entries to follow", v.Index, len(waiting))
@@ -109,11 +109,11 @@ func (s *Server) replace(now time.Duration, v *state.View) (replaced *state.View
 // loadBackup asks the driver to read a backup that has just become complete.
 func (s *Server) loadBackup(now time.Duration) {
 	b := s.machine.View.Backup
-	if b == nil || b.Sum == nil || s.reading.backup == b {
+	if b == nil || b.Checksum == nil || s.backupLoad.backup == b {
 		return
 	}
-	t := &LoadTask{Source: b.Read(), Size: int64(b.Size), backup: b}
-	t.use = func(now time.Duration, v *state.View, err error) *state.View {
+	t := &LoadTask{Source: b.NewReader(), Size: int64(b.Size), backup: b}
+	t.onLoaded = func(now time.Duration, v *state.View, err error) *state.View {
 		if s.machine.View.Backup == b {
 			s.machine.Loaded = state.LoadedBackup{Backup: b, View: v, Err: err}
 			s.trace(now, "restore: has read the backup")
@@ -123,7 +123,7 @@ func (s *Server) loadBackup(now time.Duration) {
 		}
 		return nil
 	}
-	s.reading = t
+	s.backupLoad = t
 	s.trace(now, "restore: reads a backup of %d bytes", b.Size)
 	s.out.Loads = append(s.out.Loads, t)
 }
@@ -132,5 +132,5 @@ func (s *Server) loadBackup(now time.Duration) {
 // because this server is still reading the backup.
 func (s *Server) mustWaitForBackup(kind state.CommandKind, payload []byte) bool {
 	b := s.machine.View.Backup
-	return b != nil && b.Sum != nil && s.machine.Loaded.Backup != b && b.IsRestored(kind, payload)
+	return b != nil && b.Checksum != nil && s.machine.Loaded.Backup != b && b.IsRestoredBy(kind, payload)
 }

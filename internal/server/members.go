@@ -49,7 +49,7 @@ func (s *Server) inCluster() bool { return s.raft.ConfigIndex() > 0 }
 
 func (s *Server) gossipConfig() swim.Config {
 	c := s.cfg.Gossip
-	c.Name, c.ID, c.Tags, c.Rand = s.cfg.Name, string(s.cfg.ID), s.tags(), s.ownRand()
+	c.Name, c.ID, c.Tags, c.Rand = s.cfg.Name, string(s.cfg.ID), s.tags(), s.newRand()
 	if s.cfg.Trace != nil {
 		c.Trace = func(e swim.TraceEvent) {
 			s.cfg.Trace(TraceEvent{At: e.At, Node: s.cfg.Name, What: "swim: " + e.What, Gossip: &e})
@@ -116,14 +116,14 @@ func (s *Server) memberChanged(e swim.Event) {
 	}
 	d := &s.duties
 	d.dirty[e.Member.Name] = true
-	s.noteReaped(e)
+	s.recordReaped(e)
 	s.membersChanged = true
 	if max(roster.AgentOf(e.Member).Epoch, s.gossipEpoch) > s.raft.Epoch() {
-		s.noteEpochs()
+		s.updateGossipEpoch()
 	}
 	if a := roster.AgentOf(e.Member); a.Server && a.Addr.IsValid() {
 		id := raft.NodeID(e.Member.ID)
-		d.members = true
+		d.serversChanged = true
 		if m, ok := s.memberOf(id); ok { // the server may be back under another name, and e about the old name
 			a = roster.AgentOf(m)
 		}
@@ -134,17 +134,17 @@ func (s *Server) memberChanged(e swim.Event) {
 	}
 }
 
-// noteReaped remembers a member that gossip has forgotten, so that the leader
+// recordReaped remembers a member that gossip has forgotten, so that the leader
 // removes it from the catalog. A node that gossip has not met yet is not
 // removed.
-func (s *Server) noteReaped(e swim.Event) {
+func (s *Server) recordReaped(e swim.Event) {
 	d := &s.duties
-	delete(d.forgotten, e.Member.Name)
+	delete(d.reaped, e.Member.Name)
 	if e.Kind != swim.Reaped {
 		return
 	}
-	d.forgotten[e.Member.Name] = e.Member.ID
-	maps.DeleteFunc(d.forgotten, func(name, _ string) bool { // so that the map does not grow on servers that do not lead
+	d.reaped[e.Member.Name] = e.Member.ID
+	maps.DeleteFunc(d.reaped, func(name, _ string) bool { // so that the map does not grow on servers that do not lead
 		node, _ := s.machine.View.Catalog.Node(name, nil)
 		return node == nil
 	})

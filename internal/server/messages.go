@@ -45,8 +45,8 @@ const MaxPeerMessage = 8 << 20
 // become part of the log.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// errDamaged is the error for a message whose checksum is wrong.
-var errDamaged = errors.New("server: message was damaged on its way")
+// errChecksum is the error for a message whose checksum is wrong.
+var errChecksum = errors.New("server: message was damaged on its way")
 
 // AppendPeer appends the encoded form of b. The sum is the CRC-32C of what
 // follows it:
@@ -56,9 +56,9 @@ var errDamaged = errors.New("server: message was damaged on its way")
 //	reply:   | sum u32 | 3 | id uvarint | code | index uvarint | ok | error str | data   |
 //	report:  | sum u32 | 4 | cluster, term, last index, last term: uvarints | 3 flags   |
 func AppendPeer(dst []byte, b PeerBody) []byte {
-	at := len(dst)
+	start := len(dst)
 	dst = appendBody(append(dst, 0, 0, 0, 0), b)
-	binary.BigEndian.PutUint32(dst[at:], crc32.Checksum(dst[at+4:], castagnoli))
+	binary.BigEndian.PutUint32(dst[start:], crc32.Checksum(dst[start+4:], castagnoli))
 	return dst
 }
 
@@ -90,7 +90,7 @@ func DecodePeer(b []byte) (PeerBody, error) {
 	}
 	sum, b := binary.BigEndian.Uint32(b), b[4:]
 	if crc32.Checksum(b, castagnoli) != sum {
-		return PeerBody{}, errDamaged
+		return PeerBody{}, errChecksum
 	}
 	r := wire.NewReader(b)
 	switch kind := r.Byte(); kind {
@@ -127,8 +127,8 @@ func (b PeerBody) isOptional() bool {
 	if b.Raft == nil {
 		return b.Report != nil
 	}
-	_, fork := b.Raft.Body.(raft.Fork)
-	return fork
+	_, isFork := b.Raft.Body.(raft.Fork)
+	return isFork
 }
 
 // send addresses a message to another server.

@@ -19,10 +19,10 @@ var peerBodies = []PeerBody{
 	{Reply: &Reply{ID: 6, Result: state.Result{Index: 9, OK: true}}},
 	{Reply: &Reply{ID: 7, Result: state.Result{Index: 9, Err: "refused"}}},
 	{Reply: &Reply{ID: 8, Result: state.Result{OK: true, Data: []byte("a report")}}},
-	{Report: &Report{Cluster: 1 << 63, Term: 3, Last: raft.Position{Index: 9, Term: 2}, Recovering: true, Newcomer: true}},
+	{Report: &Report{Cluster: 1 << 63, Term: 3, Last: raft.Position{Index: 9, Term: 2}, Recovering: true, LostLog: true}},
 }
 
-func TestPeerBodiesSurviveTheWire(t *testing.T) {
+func TestPeerBodyRoundTrip(t *testing.T) {
 	for _, b := range peerBodies {
 		got, err := DecodePeer(AppendPeer(nil, b))
 		if err != nil {
@@ -34,7 +34,7 @@ func TestPeerBodiesSurviveTheWire(t *testing.T) {
 	}
 }
 
-func TestEveryErrorCrossesTheWire(t *testing.T) {
+func TestReplyCodeRoundTrip(t *testing.T) {
 	for c := range codeEnd {
 		if got := codeOf(codeErrors[c]); got != c {
 			t.Errorf("code %d comes back as %d", c, got)
@@ -54,23 +54,23 @@ func FuzzDecodePeer(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := DecodePeer(AppendPeer(nil, body))
+		decoded, err := DecodePeer(AppendPeer(nil, body))
 		if err != nil {
 			t.Fatalf("decode what was encoded: %v", err)
 		}
-		if d := cmp.Diff(body, again); d != "" {
+		if d := cmp.Diff(body, decoded); d != "" {
 			t.Fatal(d)
 		}
 	})
 }
 
-func TestLeaderPutsNoCommandIntoTheLogThatItDoesNotKnow(t *testing.T) {
+func TestLeaderRejectsUnsupportedCommands(t *testing.T) {
 	g := newGroup(t, 1, expecting(1))
 	for _, cmd := range [][]byte{{byte(state.NewestLevel) + 1, 1, 0}, {1, 99, 0}, {1, 1, 1, 99}} {
 		before := g.leader().View().Index
-		a := g.ask(g.leader(), cmd)
-		if a.Err != nil || !strings.Contains(a.Result.Err, "upgrade") || g.leader().View().Index != before {
-			t.Errorf("% x: got %+v", cmd, a)
+		resp := g.request(g.leader(), cmd)
+		if resp.Err != nil || !strings.Contains(resp.Result.Err, "upgrade") || g.leader().View().Index != before {
+			t.Errorf("% x: got %+v", cmd, resp)
 		}
 	}
 }

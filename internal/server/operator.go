@@ -9,7 +9,7 @@ import (
 	"praetor/raft"
 )
 
-// admin is an operator's command: a write that never enters the log. The leader
+// adminCommand is an operator's command: a write that never enters the log. The leader
 // carries it out where it would put another write into the log. So the command
 // travels like a write, waits for a leader like a write, and gets exactly one
 // answer: when the leadership has moved, when the change of members is
@@ -24,7 +24,7 @@ import (
 //
 // The renewal of a session is such a command, too: only the leader knows the
 // session's timer. Its ID travels in the place of a server's.
-type admin struct {
+type adminCommand struct {
 	op   adminOp
 	id   raft.NodeID
 	addr string
@@ -48,20 +48,20 @@ const (
 // TransferCommand encodes the order to hand the leadership to a voter. For ""
 // the leader chooses the voter with the longest log among those that answer.
 func TransferCommand(to raft.NodeID) []byte {
-	return appendAdmin(admin{op: adminTransfer, id: to})
+	return appendAdmin(adminCommand{op: adminTransfer, id: to})
 }
 
 // RemovePeerCommand encodes the order to remove a server from the Raft
 // configuration: the one with the ID, or if that is "" the one with the
 // address.
 func RemovePeerCommand(id raft.NodeID, addr string) []byte {
-	return appendAdmin(admin{op: adminRemove, id: id, addr: addr})
+	return appendAdmin(adminCommand{op: adminRemove, id: id, addr: addr})
 }
 
 // removeFailedCommand encodes the order to remove a failed server, unless it is
 // back.
 func removeFailedCommand(id raft.NodeID) []byte {
-	return appendAdmin(admin{op: adminRemove, id: id, addr: ifFailed})
+	return appendAdmin(adminCommand{op: adminRemove, id: id, addr: ifFailed})
 }
 
 // ifFailed takes the place of the address when a server is named by its ID. The
@@ -70,40 +70,40 @@ const ifFailed = "if failed"
 
 // HealthCommand encodes the question for the leader's Health. DecodeHealth
 // reads the Result's Data.
-func HealthCommand() []byte { return appendAdmin(admin{op: adminHealth}) }
+func HealthCommand() []byte { return appendAdmin(adminCommand{op: adminHealth}) }
 
 // RenewCommand encodes the order to restart the TTL of a session. The Result is
 // not OK if the session does not exist. Otherwise kv.DecodeSession reads its
 // Data.
 func RenewCommand(session string) []byte {
-	return appendAdmin(admin{op: adminRenew, id: raft.NodeID(session)})
+	return appendAdmin(adminCommand{op: adminRenew, id: raft.NodeID(session)})
 }
 
 // appendAdmin encodes a whole command:
 //
 //	| level | KindAdmin | op byte | id str | address str |
-func appendAdmin(a admin) []byte {
-	b := append(state.BeginCommand(state.KindAdmin, 64, a.op), byte(a.op))
+func appendAdmin(a adminCommand) []byte {
+	b := append(state.NewCommandHeader(state.KindAdmin, 64, a.op), byte(a.op))
 	return wire.AppendString(wire.AppendString(b, string(a.id)), a.addr)
 }
 
-func decodeAdmin(b []byte) (admin, error) {
+func decodeAdmin(b []byte) (adminCommand, error) {
 	r := wire.NewReader(b)
-	a := admin{op: adminOp(r.Byte()), id: raft.NodeID(r.String(maxAdminID)), addr: r.String(maxAdminAddr)}
+	a := adminCommand{op: adminOp(r.Byte()), id: raft.NodeID(r.String(maxAdminID)), addr: r.String(maxAdminAddr)}
 	if a.op < adminTransfer || a.op > adminRenew {
 		r.Fail(wire.ErrValue)
 	}
 	return a, r.Close()
 }
 
-// administer carries an operator's command out. This server leads.
-func (s *Server) administer(now time.Duration, w *write, payload []byte) {
+// executeAdmin carries an operator's command out. This server leads.
+func (s *Server) executeAdmin(now time.Duration, w *write, payload []byte) {
 	a, err := decodeAdmin(payload)
 	switch {
 	case err != nil:
-		s.refuse(w, "operator's command: %v", err)
+		s.reject(w, "operator's command: %v", err)
 	case a.op == adminTransfer:
-		s.beginTransfer(now, w, a.id)
+		s.startTransfer(now, w, a.id)
 	case a.op == adminRemove:
 		s.removePeer(now, w, a)
 	case a.op == adminHealth && s.raft.Committed() < s.raft.ConfigIndex():
@@ -115,8 +115,8 @@ func (s *Server) administer(now time.Duration, w *write, payload []byte) {
 	}
 }
 
-// refuse answers a write that certainly changes nothing.
-func (s *Server) refuse(w *write, format string, args ...any) {
+// reject answers a write that certainly changes nothing.
+func (s *Server) reject(w *write, format string, args ...any) {
 	s.finish(w, state.Result{Err: fmt.Sprintf(format, args...)}, nil)
 }
 

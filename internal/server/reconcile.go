@@ -21,14 +21,14 @@ const (
 	outputUnknown = "Agent is not a member of the gossip pool"
 )
 
-// NewcomerGrace is how long after its start a leader waits before it declares a
+// StartupGrace is how long after its start a leader waits before it declares a
 // node failed because gossip does not know it: the leader may not have joined
 // the gossip pool yet.
-const NewcomerGrace = 30 * time.Second
+const StartupGrace = 30 * time.Second
 
-// markAll marks every member to be compared with the catalog, and every node
+// markAllDirty marks every member to be compared with the catalog, and every node
 // with a serfHealth check.
-func (s *Server) markAll() {
+func (s *Server) markAllDirty() {
 	for _, m := range s.Pool.Members() {
 		s.duties.dirty[m.Name] = true
 	}
@@ -54,12 +54,12 @@ func (s *Server) reconcileMembers(now time.Duration) {
 	applied := raft.Index(s.machine.View.Index)
 	for _, name := range slices.Sorted(maps.Keys(d.dirty)) {
 		if d.pending[name].index > applied {
-			awaitsCorrection.Hit()
+			reconcileStillPending.Hit()
 			continue
 		}
 		last := d.pending[name]
 		delete(d.pending, name)
-		cmd := s.correction(now, name)
+		cmd := s.reconcileCommand(now, name)
 		if cmd == nil {
 			delete(d.dirty, name)
 			continue
@@ -69,7 +69,7 @@ func (s *Server) reconcileMembers(now time.Duration) {
 			delete(d.dirty, name)
 			continue
 		}
-		index, _, err := s.enter(now, cmd)
+		index, _, err := s.proposeCommands(now, cmd)
 		if err != nil {
 			return // this server no longer leads, or is too busy: the marks stay
 		}
@@ -77,71 +77,71 @@ func (s *Server) reconcileMembers(now time.Duration) {
 	}
 }
 
-// correction returns the command that makes the catalog agree with gossip on
+// reconcileCommand returns the command that makes the catalog agree with gossip on
 // one member, or nil if they agree.
-func (s *Server) correction(now time.Duration, name string) []byte {
+func (s *Server) reconcileCommand(now time.Duration, name string) []byte {
 	m, known := s.Pool.Member(name)
 	if known {
-		delete(s.duties.unknown, name)
+		delete(s.duties.unknownSince, name)
 	}
 	node, _ := s.machine.View.Catalog.Node(name, nil)
 	switch {
-	case s.duties.isolation.declaresNoneFailed(now) && node != nil && (!known || m.State == swim.Dead):
+	case s.duties.isolation.suppressesFailures(now) && node != nil && (!known || m.State == swim.Dead):
 		s.traceIsolation(now, name)
 		return nil
 	case node != nil && s.isDeferred(node) && !(known && m.State.Live()):
-		return s.remove(now, node)
+		return s.removalCommand(now, node)
 	case !known:
-		return s.correctUnknown(now, node)
+		return s.reconcileUnknown(now, node)
 	case m.State.Gone():
 		if node == nil || node.ID != m.ID {
 			return nil
 		}
-		removesNode.Hit()
+		leftNodeRemoved.Hit()
 		s.trace(now, "catalog: removes %s, which has left", name)
-		return s.remove(now, node)
+		return s.removalCommand(now, node)
 	case m.State == swim.Dead:
 		if node == nil {
 			return nil
 		}
-		return s.correctHealth(now, node, catalog.Critical, outputFailed)
+		return s.reconcileHealth(now, node, catalog.Critical, outputFailed)
 	}
-	return s.correctAlive(now, m, node)
+	return s.reconcileAlive(now, m, node)
 }
 
-// correctUnknown handles a node that gossip does not know. A node without a
+// reconcileUnknown handles a node that gossip does not know. A node without a
 // serfHealth check was registered by hand, and is left alone.
-func (s *Server) correctUnknown(now time.Duration, node *catalog.Node) []byte {
+func (s *Server) reconcileUnknown(now time.Duration, node *catalog.Node) []byte {
 	if node == nil || s.serfHealth(node.Node) == nil {
 		return nil
 	}
-	if id, ok := s.duties.forgotten[node.Node]; ok && id == node.ID {
+	if id, ok := s.duties.reaped[node.Node]; ok && id == node.ID {
 		s.trace(now, "catalog: removes %s, which was gone for too long", node.Node)
-		return s.remove(now, node)
+		return s.removalCommand(now, node)
 	}
-	if now < NewcomerGrace {
-		sparesUnknown.Hit()
-		s.duties.nextFull = min(s.duties.nextFull, NewcomerGrace) // compare again as soon as the grace time is over
+	if now < StartupGrace {
+		unknownNodeSkipped.Hit()
+		s.duties.nextFullReconcile = min(s.duties.nextFullReconcile, StartupGrace) // compare again as soon as the grace time is over
 		return nil
 	}
-	since, ok := s.duties.unknown[node.Node]
+	since, ok := s.duties.unknownSince[node.Node]
 	switch {
 	case !ok:
-		s.duties.unknown[node.Node] = now
+		s.duties.unknownSince[node.Node] = now
 	case now-since >= s.cfg.Gossip.ReapAfter:
-		delete(s.duties.unknown, node.Node)
+		delete(s.duties.unknownSince, node.Node)
 		s.trace(now, "catalog: removes %s, which gossip has not known for %v", node.Node, now-since)
 		return state.DeregisterCommand(catalog.Deregistration{Node: node.Node})
 	}
-	return s.correctHealth(now, node, catalog.Critical, outputUnknown)
+	return s.reconcileHealth(now, node, catalog.Critical, outputUnknown)
 }
 
-// correctHealth sets a node's serfHealth, and nothing else.
-func (s *Server) correctHealth(now time.Duration, node *catalog.Node, status, output string) []byte {
+// reconcileHealth sets a node's serfHealth, and nothing else.
+func (s *Server) reconcileHealth(now time.Duration, node *catalog.Node, status, output string) []byte {
 	if c := s.serfHealth(node.Node); c != nil && c.Status == status && c.Output == output {
 		return nil
 	}
-	marksCritical.Hit()
+	nodeMarkedCritical.Hit()
 	s.trace(now, "catalog: %s becomes %s: %s", node.Node, status, output)
 	return state.CatalogCommand(healthCommand(node, status, output))
 }
@@ -154,14 +154,14 @@ func healthCommand(node *catalog.Node, status, output string) catalog.Command {
 	}}
 }
 
-// correctAlive registers a live member: its node, its serfHealth, and the
+// reconcileAlive registers a live member: its node, its serfHealth, and the
 // consul service if it is a server.
-func (s *Server) correctAlive(now time.Duration, m swim.Member, node *catalog.Node) []byte {
+func (s *Server) reconcileAlive(now time.Duration, m swim.Member, node *catalog.Node) []byte {
 	if node != nil && node.ID != "" && node.ID != m.ID && s.serfHealth(node.Node) != nil {
 		// Gossip gave the name to another node, so the old one is gone. The catalog
 		// does not take a name from a healthy node, so mark the old one failed first.
-		if cmd := s.correctHealth(now, node, catalog.Critical, outputFailed); cmd != nil {
-			passesName.Hit()
+		if cmd := s.reconcileHealth(now, node, catalog.Critical, outputFailed); cmd != nil {
+			nodeNameReassigned.Hit()
 			return cmd
 		}
 	}
@@ -182,7 +182,7 @@ func (s *Server) correctAlive(now time.Duration, m swim.Member, node *catalog.No
 			Weights: catalog.Weights{Passing: 1, Warning: 1},
 		}
 	}
-	if s.agrees(want, node) {
+	if s.isRegistered(want, node) {
 		return nil
 	}
 	if s.checkRename(want.Node) != nil {
@@ -193,8 +193,8 @@ func (s *Server) correctAlive(now time.Duration, m swim.Member, node *catalog.No
 	return state.RegisterCommand(want)
 }
 
-// agrees reports whether the catalog already has the registration want.
-func (s *Server) agrees(want catalog.Registration, node *catalog.Node) bool {
+// isRegistered reports whether the catalog already has the registration want.
+func (s *Server) isRegistered(want catalog.Registration, node *catalog.Node) bool {
 	if node == nil || node.ID != want.Node.ID || node.Address != want.Node.Address {
 		return false
 	}

@@ -11,9 +11,9 @@ import (
 	"praetor/internal/state"
 )
 
-// health is what the catalog says of a node: its serfHealth, "absent" if the
+// nodeStatus is what the catalog says of a node: its serfHealth, "absent" if the
 // node is not there, "unchecked" if it has no such check.
-func health(n *node, name string) string {
+func nodeStatus(n *node, name string) string {
 	if node, _ := n.View().Catalog.Node(name, nil); node == nil {
 		return "absent"
 	}
@@ -27,14 +27,14 @@ func TestCatalogFollowsGossip(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	for _, n := range g.nodes {
-		g.until(n.cfg.Name+" is passing", 5*time.Second, func() bool { return health(l, n.cfg.Name) == catalog.Passing })
+		g.waitUntil(n.cfg.Name+" is passing", 5*time.Second, func() bool { return nodeStatus(l, n.cfg.Name) == catalog.Passing })
 	}
-	if in, _ := l.View().Catalog.Instances("consul", nil); len(in) != 3 || in[0].Service.Port != 8300 {
-		t.Errorf("instances of consul: %v", in)
+	if instances, _ := l.View().Catalog.Instances("consul", nil); len(instances) != 3 || instances[0].Service.Port != 8300 {
+		t.Errorf("instances of consul: %v", instances)
 	}
 	f := g.follower()
 	f.up = false
-	g.until("it is critical", time.Minute, func() bool { return health(g.leader(), f.cfg.Name) == catalog.Critical })
+	g.waitUntil("it is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
 	if n, _ := g.leader().View().Catalog.Node(f.cfg.Name, nil); n == nil {
 		t.Error("a node that failed must stay in the catalog")
 	}
@@ -44,49 +44,49 @@ func TestCatalogFollowsGossip(t *testing.T) {
 func TestReapedMemberLeavesTheCatalog(t *testing.T) {
 	g := newGroup(t, 3, func(_ int, c *Config) { c.Expect, c.Gossip.ReapAfter = 3, time.Minute })
 	f := g.follower()
-	g.until("it is passing", 5*time.Second, func() bool { return health(g.leader(), f.cfg.Name) == catalog.Passing })
+	g.waitUntil("it is passing", 5*time.Second, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Passing })
 	f.up = false
-	g.until("it is critical", time.Minute, func() bool { return health(g.leader(), f.cfg.Name) == catalog.Critical })
-	g.until("it is gone", 2*time.Minute, func() bool { return health(g.leader(), f.cfg.Name) == "absent" })
+	g.waitUntil("it is critical", time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == catalog.Critical })
+	g.waitUntil("it is gone", 2*time.Minute, func() bool { return nodeStatus(g.leader(), f.cfg.Name) == "absent" })
 }
 
-func TestCatalogFollowsGossipOverAChangeOfLeader(t *testing.T) {
+func TestCatalogFollowsGossipAcrossLeaderChange(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
-	g.step(time.Second)
+	g.advance(time.Second)
 	old.up = false
-	g.until("the old leader is critical", time.Minute, func() bool {
+	g.waitUntil("the old leader is critical", time.Minute, func() bool {
 		l := g.find(func(n *node) bool { return n.isLeader() })
-		return l != nil && health(l, old.cfg.Name) == catalog.Critical
+		return l != nil && nodeStatus(l, old.cfg.Name) == catalog.Critical
 	})
 }
 
-func TestNodeRegisteredByHandIsLeftAlone(t *testing.T) {
+func TestManuallyRegisteredNodeIsNotReconciled(t *testing.T) {
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	l := g.leader()
 	g.nextID++
 	l.Submit(g.now, g.nextID, state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "ext", Address: "10.9.9.9"}}))
 	g.drain()
 	g.wait(g.nextID)
-	g.step(3 * DefaultReconcileInterval)
-	if got := health(l, "ext"); got != "unchecked" {
+	g.advance(3 * DefaultReconcileInterval)
+	if got := nodeStatus(l, "ext"); got != "unchecked" {
 		t.Errorf("ext is %s", got)
 	}
 }
 
-func TestReconcilingAQuietGroupWritesNothing(t *testing.T) {
+func TestReconcilingIdleClusterWritesNothing(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	g.step(time.Second)
+	g.advance(time.Second)
 	before := l.raft.LastIndex()
-	g.step(DefaultTombstoneTTL + 5*DefaultReconcileInterval)
+	g.advance(DefaultTombstoneTTL + 5*DefaultReconcileInterval)
 	if after := l.raft.LastIndex(); after != before {
 		t.Errorf("the log grew from %d to %d", before, after)
 	}
 }
 
-func TestTombstonesAreForgottenInTime(t *testing.T) {
+func TestTombstonesAreReapedAfterTTL(t *testing.T) {
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap, c.TombstoneTTL = true, 5*time.Minute })
 	l := g.leader()
 	g.put(l, "a", "1")
@@ -94,12 +94,12 @@ func TestTombstonesAreForgottenInTime(t *testing.T) {
 	l.Submit(g.now, g.nextID, deleteKey("a"))
 	g.drain()
 	g.wait(g.nextID)
-	g.step(4 * time.Minute)
+	g.advance(4 * time.Minute)
 	if n := l.View().KV.Tombstones(); n != 1 {
 		t.Fatalf("%d tombstones after 4 minutes, want 1", n)
 	}
 	_, before := l.View().KV.Get("a", nil)
-	g.step(4 * time.Minute)
+	g.advance(4 * time.Minute)
 	if n := l.View().KV.Tombstones(); n != 0 {
 		t.Errorf("%d tombstones after 8 minutes, want 0", n)
 	}
@@ -109,87 +109,87 @@ func TestTombstonesAreForgottenInTime(t *testing.T) {
 }
 
 // Each server knows how old a deletion is, however often another one leads.
-func TestTombstonesAreForgottenInTimeByNewLeaders(t *testing.T) {
+func TestTombstonesAreReapedAcrossLeaderChanges(t *testing.T) {
 	g := newGroup(t, 3, func(_ int, c *Config) { c.Expect, c.TombstoneTTL = 3, 5*time.Minute })
 	g.put(g.leader(), "a", "1")
-	g.do(g.leader(), deleteKey("a"))
+	g.mustApply(g.leader(), deleteKey("a"))
 	for minute := range 8 {
 		if n := g.leader().View().KV.Tombstones(); n != 1 && minute < 5 {
 			t.Fatalf("%d tombstones after %d minutes, want 1", n, minute)
 		}
-		g.step(time.Minute)
-		g.do(g.leader(), TransferCommand(""))
+		g.advance(time.Minute)
+		g.mustApply(g.leader(), TransferCommand(""))
 	}
 	for _, n := range g.nodes {
-		if tombs := n.View().KV.Tombstones(); tombs != 0 {
-			t.Errorf("%s: %d tombstones after 8 minutes, want 0", n.cfg.Name, tombs)
+		if tombstones := n.View().KV.Tombstones(); tombstones != 0 {
+			t.Errorf("%s: %d tombstones after 8 minutes, want 0", n.cfg.Name, tombstones)
 		}
-		if len(n.duties.ages) > 7 {
-			t.Errorf("%s remembers %d ages of 5 minutes", n.cfg.Name, len(n.duties.ages))
+		if len(n.duties.indexSamples) > 7 {
+			t.Errorf("%s remembers %d ages of 5 minutes", n.cfg.Name, len(n.duties.indexSamples))
 		}
 	}
 }
 
-func TestSnapshotBoundsTheLog(t *testing.T) {
-	small := func(_ int, c *Config) {
+func TestSnapshotLimitsLogSize(t *testing.T) {
+	snapshotOften := func(_ int, c *Config) {
 		c.Expect, c.SnapshotEntries, c.SnapshotInterval, c.Raft.KeepEntries, c.Raft.CatchUpBytes = 3, 50, -1, 10, -1
 	}
-	g := newGroup(t, 3, small)
-	away := g.follower()
-	away.up = false
+	g := newGroup(t, 3, snapshotOften)
+	offline := g.follower()
+	offline.up = false
 	l := g.leader()
 	for i := range 200 {
-		if a := g.put(l, fmt.Sprint("k", i%70), fmt.Sprint(i)); a.Err != nil {
-			t.Fatal(a)
+		if resp := g.put(l, fmt.Sprint("k", i%70), fmt.Sprint(i)); resp.Err != nil {
+			t.Fatal(resp)
 		}
-		g.save(l)
+		g.saveSnapshots(l)
 	}
 	if kept := l.raft.LastIndex() - l.raft.FirstIndex(); kept > 80 {
 		t.Errorf("%d entries are kept, want at most a snapshot's distance and 10 more", kept)
 	}
-	i := int(away.cfg.ID[3] - '1')
-	back := g.start(i, small, away.log)
+	i := int(offline.cfg.ID[3] - '1')
+	restarted := g.start(i, snapshotOften, offline.log)
 	woken := 0
-	back.View().KV.Get("never written", radix.NewWaiter(func() { woken++ }))
-	back.Join(g.now, l.cfg.Gossip.Addr)
-	g.until("it has caught up", 20*time.Second, func() bool { return back.View().Index == l.View().Index })
-	if back.View().KV.Hash() != l.View().KV.Hash() || back.View().Catalog.Hash() != l.View().Catalog.Hash() {
+	restarted.View().KV.Get("never written", radix.NewWaiter(func() { woken++ }))
+	restarted.Join(g.now, l.cfg.Gossip.Addr)
+	g.waitUntil("it has caught up", 20*time.Second, func() bool { return restarted.View().Index == l.View().Index })
+	if restarted.View().KV.Hash() != l.View().KV.Hash() || restarted.View().Catalog.Hash() != l.View().Catalog.Hash() {
 		t.Error("the snapshot made another state")
 	}
 	if woken != 1 {
 		t.Errorf("who waited on the state that was replaced woke %d times, want once", woken)
 	}
-	again := g.start(i, small, back.log) // and from its own disk
-	if again.View().Index < uint64(again.log.stored.Snapshot.Index) || again.View().Index == 0 {
-		t.Errorf("restarted at %d with a snapshot at %d", again.View().Index, again.log.stored.Snapshot.Index)
+	restartedAgain := g.start(i, snapshotOften, restarted.log) // and from its own disk
+	if restartedAgain.View().Index < uint64(restartedAgain.log.stored.Snapshot.Index) || restartedAgain.View().Index == 0 {
+		t.Errorf("restarted at %d with a snapshot at %d", restartedAgain.View().Index, restartedAgain.log.stored.Snapshot.Index)
 	}
 }
 
 // A snapshot does not tell what became of the entries that it covers.
-func TestWriteBehindASnapshotIsOfUnknownOutcome(t *testing.T) {
+func TestWriteCoveredBySnapshotHasUnknownOutcome(t *testing.T) {
 	g := newGroup(t, 3, func(_ int, c *Config) {
 		c.Expect, c.SnapshotEntries, c.SnapshotInterval, c.Raft.KeepEntries, c.Raft.CatchUpBytes = 3, 50, -1, -1, -1
 	})
 	old := g.leader()
-	old.cut = true
+	old.partitioned = true
 	id := g.submit(old, "a", "minority")
-	g.until("another leads", 5*time.Second, func() bool {
+	g.waitUntil("another leads", 5*time.Second, func() bool {
 		return g.find(func(n *node) bool { return n != old && n.isLeader() }) != nil
 	})
-	for l := g.leader(); l.snapshots.last == 0; g.save(l) {
+	for l := g.leader(); l.snapshots.last == 0; g.saveSnapshots(l) {
 		g.put(l, "b", "1")
 	}
-	old.cut = false
-	if a := g.wait(id); a.Err != state.ErrLeadershipLost {
-		t.Errorf("got %+v, want ErrLeadershipLost", a)
+	old.partitioned = false
+	if resp := g.wait(id); resp.Err != state.ErrLeadershipLost {
+		t.Errorf("got %+v, want ErrLeadershipLost", resp)
 	}
 	if n := len(old.writes.proposed); n > 0 {
 		t.Errorf("%d writes are remembered for entries that never come", n)
 	}
 }
 
-// save does a node's snapshot tasks.
-func (g *group) save(n *node) {
+// saveSnapshots does a node's snapshot tasks.
+func (g *testGroup) saveSnapshots(n *node) {
 	for _, task := range n.tasks {
 		n.log.snapshot, n.log.stored.Snapshot = task.View, task.Meta
 		n.SnapshotSaved(g.now, task.Meta, nil)
@@ -200,40 +200,40 @@ func (g *group) save(n *node) {
 
 // A correction that the catalog refuses, for an ID that a living node has,
 // is not written again and again.
-func TestARefusedCorrectionDoesNotFillTheLog(t *testing.T) {
+func TestRejectedReconciliationDoesNotFloodLog(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l, f := g.leader(), g.follower()
-	g.until("it is passing", 5*time.Second, func() bool { return health(l, f.cfg.Name) == catalog.Passing })
-	do := func(cmd []byte) {
+	g.waitUntil("it is passing", 5*time.Second, func() bool { return nodeStatus(l, f.cfg.Name) == catalog.Passing })
+	apply := func(cmd []byte) {
 		g.nextID++
 		l.Submit(g.now, g.nextID, cmd)
 		g.drain()
 		g.wait(g.nextID)
 	}
-	do(state.DeregisterCommand(catalog.Deregistration{Node: f.cfg.Name}))
-	do(state.RegisterCommand(catalog.Registration{ // behind it in the order of names
+	apply(state.DeregisterCommand(catalog.Deregistration{Node: f.cfg.Name}))
+	apply(state.RegisterCommand(catalog.Registration{ // behind it in the order of names
 		Node:   catalog.Node{ID: string(f.cfg.ID), Node: "zz-claims-its-id", Address: "10.9.9.9"},
 		Checks: []catalog.Check{serfHealthCheck("zz-claims-its-id", catalog.Passing, "")},
 	}))
 	before := l.raft.LastIndex()
-	g.until("it has its ID back", 3*DefaultReconcileInterval, func() bool { return health(l, f.cfg.Name) == catalog.Passing })
+	g.waitUntil("it has its ID back", 3*DefaultReconcileInterval, func() bool { return nodeStatus(l, f.cfg.Name) == catalog.Passing })
 	if n := l.raft.LastIndex() - before; n > 20 {
 		t.Errorf("%d entries", n)
 	}
 }
 
 // A node that died before any of the servers was started leaves the catalog in the end.
-func TestNodeThatGossipNeverKnewLeavesTheCatalog(t *testing.T) {
+func TestNodeUnknownToGossipIsEventuallyDeregistered(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates many minutes")
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap, c.Gossip.ReapAfter = true, time.Hour })
-	g.do(g.leader(), state.RegisterCommand(catalog.Registration{
+	g.mustApply(g.leader(), state.RegisterCommand(catalog.Registration{
 		Node:   catalog.Node{ID: "id-9", Node: "lost", Address: "10.9.9.9"},
 		Checks: []catalog.Check{serfHealthCheck("lost", catalog.Passing, "")},
 	}))
-	g.until("it is critical", 2*time.Minute, func() bool { return health(g.leader(), "lost") == catalog.Critical })
-	g.step(50 * time.Minute)
-	if got := health(g.leader(), "lost"); got != catalog.Critical {
+	g.waitUntil("it is critical", 2*time.Minute, func() bool { return nodeStatus(g.leader(), "lost") == catalog.Critical })
+	g.advance(50 * time.Minute)
+	if got := nodeStatus(g.leader(), "lost"); got != catalog.Critical {
 		t.Errorf("after less than an hour it is %s", got)
 	}
-	g.until("it is gone", 15*time.Minute, func() bool { return health(g.leader(), "lost") == "absent" })
+	g.waitUntil("it is gone", 15*time.Minute, func() bool { return nodeStatus(g.leader(), "lost") == "absent" })
 }

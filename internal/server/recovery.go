@@ -55,35 +55,35 @@ type Report struct {
 	Last       raft.Position
 	Recovering bool // the sender wants to recover, and asks for the receiver's report
 	HasLeader  bool
-	Newcomer   bool // it has lost its log, and cannot vote
+	LostLog    bool // it has lost its log, and cannot vote
 }
 
 func (p *Report) append(dst []byte) []byte {
 	for _, v := range []uint64{uint64(p.Cluster), uint64(p.Term), uint64(p.Last.Index), uint64(p.Last.Term)} {
 		dst = wire.AppendUvarint(dst, v)
 	}
-	return wire.AppendBool(wire.AppendBool(wire.AppendBool(dst, p.Recovering), p.HasLeader), p.Newcomer)
+	return wire.AppendBool(wire.AppendBool(wire.AppendBool(dst, p.Recovering), p.HasLeader), p.LostLog)
 }
 
 func readReport(r *wire.Reader) *Report {
 	return &Report{
 		Cluster: raft.ClusterID(r.Uvarint()), Term: raft.Term(r.Uvarint()),
 		Last:       raft.Position{Index: raft.Index(r.Uvarint()), Term: raft.Term(r.Uvarint())},
-		Recovering: r.Bool(), HasLeader: r.Bool(), Newcomer: r.Bool(),
+		Recovering: r.Bool(), HasLeader: r.Bool(), LostLog: r.Bool(),
 	}
 }
 
 // recovery is the state of a survey.
 type recovery struct {
 	epoch      raft.Epoch // of the log at the start
-	reports    map[raft.NodeID]report
+	reports    map[raft.NodeID]receivedReport
 	nextSurvey time.Duration
 	since      time.Duration // when there was last an obstacle
-	obstacle   string
+	blockedBy  string
 	applied    bool // raft.Recover was called, and its entry is not committed yet
 }
 
-type report struct {
+type receivedReport struct {
 	Report
 	at time.Duration
 }
@@ -102,12 +102,12 @@ const (
 // respond and to elect a leader.
 func (s *Server) leaderWait() time.Duration { return 4 * s.electionTimeout() }
 
-func (s *Server) beginRecovery(now time.Duration) {
-	if s.inCluster() && s.cfg.MeetTimeout > 0 {
-		s.meetUntil = now + s.cfg.MeetTimeout
+func (s *Server) startRecovery(now time.Duration) {
+	if s.inCluster() && s.cfg.DiscoveryTimeout > 0 {
+		s.discoveryDeadline = now + s.cfg.DiscoveryTimeout
 	}
 	if s.cfg.Recovery != nil {
-		s.recovery = &recovery{epoch: s.raft.Epoch(), reports: map[raft.NodeID]report{}, nextSurvey: now, since: now}
+		s.recovery = &recovery{epoch: s.raft.Epoch(), reports: map[raft.NodeID]receivedReport{}, nextSurvey: now, since: now}
 	}
 }
 
@@ -116,21 +116,21 @@ func (s *Server) surveying() bool {
 	return s.recovery != nil && !s.recovery.applied && s.cfg.Recovery.Members.IsVoter(s.cfg.ID)
 }
 
-func (s *Server) report() PeerBody {
+func (s *Server) reportMessage() PeerBody {
 	return PeerBody{Report: &Report{
 		Cluster: s.identity().Cluster, Term: s.raft.Term(), Last: s.raft.Last(),
-		Recovering: s.surveying(), HasLeader: s.raft.Leader() != "", Newcomer: s.raft.Newcomer(),
+		Recovering: s.surveying(), HasLeader: s.raft.Leader() != "", LostLog: s.raft.Newcomer(),
 	}}
 }
 
 func (s *Server) receiveReport(now time.Duration, from raft.NodeID, p *Report) {
 	if s.surveying() {
 		if p.Cluster != s.raft.Cluster() { // it has nothing of this cluster
-			p = &Report{Newcomer: true}
+			p = &Report{LostLog: true}
 		}
-		s.recovery.reports[from] = report{*p, now}
+		s.recovery.reports[from] = receivedReport{*p, now}
 	} else if p.Recovering {
-		s.send(from, s.report())
+		s.send(from, s.reportMessage())
 	}
 }
 
@@ -151,21 +151,21 @@ func (s *Server) runRecovery(now time.Duration) {
 		s.dropRecovery(now, s.raft.Term())
 		return
 	}
-	others := s.surveyed()
+	others := s.serversToSurvey()
 	for _, id := range others {
 		if p := r.reports[id]; p.HasLeader {
 			s.dropRecovery(now, p.Term)
 			return
 		}
-		s.send(id, s.report())
+		s.send(id, s.reportMessage())
 	}
 	if now > r.since { // the first survey has no responses yet
 		s.decideRecovery(now, others)
 	}
 }
 
-// surveyed returns the other servers that may have a log of this cluster, sorted.
-func (s *Server) surveyed() (ids []raft.NodeID) {
+// serversToSurvey returns the other servers that may have a log of this cluster, sorted.
+func (s *Server) serversToSurvey() (ids []raft.NodeID) {
 	c := s.raft.Config()
 	for _, p := range slices.Concat(c.Voters, c.Learners, c.Outgoing, s.cfg.Recovery.peers()) {
 		ids = append(ids, p.ID)
@@ -185,16 +185,16 @@ func (s *Server) surveyed() (ids []raft.NodeID) {
 // decideRecovery calls raft.Recover once there has been no obstacle for a while.
 func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 	r, members := s.recovery, s.survivors()
-	obstacle := s.recoveryObstacle(now, others, members)
-	if obstacle != "" {
-		if obstacle != r.obstacle {
-			s.warn(now, "recovery: %s", obstacle)
+	blocker := s.recoveryBlocker(now, others, members)
+	if blocker != "" {
+		if blocker != r.blockedBy {
+			s.warn(now, "recovery: %s", blocker)
 		}
-		r.obstacle, r.since = obstacle, now
+		r.blockedBy, r.since = blocker, now
 		return
 	}
-	r.obstacle = ""
-	wait, seen := s.leaderWait(), s.knownEpoch()
+	r.blockedBy = ""
+	wait, maxEpoch := s.leaderWait(), s.knownEpoch()
 	if len(s.Pool.Members()) == 1 {
 		wait = max(wait, aloneWait)
 	}
@@ -203,15 +203,15 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 		if !responded && (members.IsVoter(id) || s.isLive(id)) {
 			wait = max(wait, stragglerWait)
 		}
-		seen = max(seen, p.Term.Epoch())
+		maxEpoch = max(maxEpoch, p.Term.Epoch())
 	}
 	if now-r.since < wait {
 		return
 	}
-	if old := s.raft.Config(); sameVoters(members, old) && !old.Joint() && !s.raft.Newcomer() && seen <= s.raft.Epoch() {
+	if old := s.raft.Config(); sameVoters(members, old) && !old.Joint() && !s.raft.Newcomer() && maxEpoch <= s.raft.Epoch() {
 		s.warn(now, "recovery: not needed, because these servers are the voters already")
 		s.endRecovery(RecoveryIgnored)
-	} else if err := s.raft.Recover(now, members, s.raft.NextEpoch(seen, s.cfg.Recovery.Unix)); err != nil {
+	} else if err := s.raft.Recover(now, members, s.raft.NextEpoch(maxEpoch, s.cfg.Recovery.Unix)); err != nil {
 		s.out.Fatal = err
 	} else {
 		r.applied = true
@@ -224,18 +224,18 @@ func (s *Server) decideRecovery(now time.Duration, others []raft.NodeID) {
 func (s *Server) survivors() raft.Configuration {
 	c := s.cfg.Recovery.Members.Clone()
 	for _, p := range s.cfg.Recovery.Members.Voters {
-		if s.recovery.reports[p.ID].Newcomer {
-			remove(&c.Voters, p.ID)
+		if s.recovery.reports[p.ID].LostLog {
+			deletePeer(&c.Voters, p.ID)
 			c.Learners = append(c.Learners, p)
 		}
 	}
 	return c
 }
 
-// recoveryObstacle says why this server must not recover now, or returns "". A
+// recoveryBlocker says why this server must not recover now, or returns "". A
 // newer log remains an obstacle when its server stops, since the operator may
 // have stopped it to recover there.
-func (s *Server) recoveryObstacle(now time.Duration, others []raft.NodeID, members raft.Configuration) string {
+func (s *Server) recoveryBlocker(now time.Duration, others []raft.NodeID, members raft.Configuration) string {
 	present := 1
 	for _, id := range others {
 		p, responded := s.recovery.reports[id]
@@ -251,7 +251,7 @@ func (s *Server) recoveryObstacle(now time.Duration, others []raft.NodeID, membe
 			present++
 		}
 	}
-	if names := s.recovered(); len(names) > 0 {
+	if names := s.recoveredServers(); len(names) > 0 {
 		return fmt.Sprintf("refused, because the cluster was already recovered (epoch %v) and this server lacks what was written since. Start %s; if it is lost too, run 'praetor force-leave' for it",
 			s.knownEpoch(), strings.Join(names, ", "))
 	}
@@ -283,10 +283,10 @@ func (s *Server) dropRecovery(now time.Duration, term raft.Term) {
 
 func (s *Server) endRecovery(outcome RecoveryOutcome) { s.recovery, s.out.Recovery = nil, outcome }
 
-// noteEpochs updates gossipEpoch. A server counts even if it has failed or was forced
+// updateGossipEpoch updates gossipEpoch. A server counts even if it has failed or was forced
 // to leave: it could return, and only a later recovery takes precedence over its
 // history. A client agent counts while it runs.
-func (s *Server) noteEpochs() {
+func (s *Server) updateGossipEpoch() {
 	s.gossipEpoch = 0
 	for _, m := range s.Pool.Members() {
 		if a := roster.AgentOf(m); a.Cluster == s.raft.Cluster() && (m.State.Live() || a.Server && m.State != swim.Pruned) {
@@ -295,17 +295,17 @@ func (s *Server) noteEpochs() {
 	}
 }
 
-// NoteEpoch tells the server the latest epoch in which another datacenter has seen
+// SetRemoteEpoch tells the server the latest epoch in which another datacenter has seen
 // its cluster.
-func (s *Server) NoteEpoch(e raft.Epoch) { s.remoteEpoch = e }
+func (s *Server) SetRemoteEpoch(e raft.Epoch) { s.remoteEpoch = e }
 
 // knownEpoch returns the latest epoch that the server has heard of in any way.
 func (s *Server) knownEpoch() raft.Epoch {
 	return max(s.raft.Term().Epoch(), s.gossipEpoch, s.remoteEpoch)
 }
 
-// recovered returns the names of the servers with a later epoch that may return.
-func (s *Server) recovered() (names []string) {
+// recoveredServers returns the names of the servers with a later epoch that may return.
+func (s *Server) recoveredServers() (names []string) {
 	for _, m := range s.Pool.Members() {
 		if a := roster.AgentOf(m); a.Server && a.Cluster == s.raft.Cluster() && a.Epoch > s.raft.Epoch() && !m.State.Gone() {
 			names = append(names, m.Name)
@@ -338,24 +338,24 @@ func (s *Server) isUnfenced(m *raft.Message) bool {
 		s.levelOfServer(m.From) < epochLevel && !s.raft.Config().IsVoter(m.From)
 }
 
-// holdBack keeps this server from leading while another one should.
-func (s *Server) holdBack(now time.Duration) {
+// updateAbstention keeps this server from leading while another one should.
+func (s *Server) updateAbstention(now time.Duration) {
 	unknown := func(p raft.Peer) bool { _, known := s.memberOf(p.ID); return !known }
-	if s.meetUntil > 0 && (now >= s.meetUntil || s.raft.Leader() != "" || !slices.ContainsFunc(s.raft.Config().Voters, unknown)) {
-		s.meetUntil = 0
+	if s.discoveryDeadline > 0 && (now >= s.discoveryDeadline || s.raft.Leader() != "" || !slices.ContainsFunc(s.raft.Config().Voters, unknown)) {
+		s.discoveryDeadline = 0
 	}
 	missed := s.missedRecovery()
-	s.raft.Abstain(missed || s.meetUntil > 0 || s.surveying() || s.loading.task != nil && s.loading.task != s.reading)
+	s.raft.Abstain(missed || s.discoveryDeadline > 0 || s.surveying() || s.loading.task != nil && s.loading.task != s.backupLoad)
 	if missed {
 		s.raft.StepDown(now)
 	}
 }
 
-// obstacle returns Status.Obstacle.
-func (s *Server) obstacle() string {
+// blockedReason returns Status.Obstacle.
+func (s *Server) blockedReason() string {
 	switch {
-	case s.surveying() && s.recovery.obstacle != "":
-		return "recovery: " + s.recovery.obstacle
+	case s.surveying() && s.recovery.blockedBy != "":
+		return "recovery: " + s.recovery.blockedBy
 	case s.missedRecovery():
 		return fmt.Sprintf("the cluster was recovered without this server (epoch %v); start the recovered servers, and check that they can reach this one. If they are lost too, recover again",
 			s.knownEpoch())

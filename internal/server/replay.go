@@ -25,7 +25,7 @@ func Replay(stored raft.Stored, snapshot *state.View) (*state.View, error) {
 			return m.View, err
 		}
 		b := m.View.Backup // the next entry restores it
-		v, err := b.Load(b.Read())
+		v, err := b.Load(b.NewReader())
 		m.Loaded = state.LoadedBackup{Backup: b, View: v, Err: err}
 	}
 }

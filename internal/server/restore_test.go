@@ -12,16 +12,16 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 )
 
-func TestRestoreIsOneWriteOnEveryServer(t *testing.T) {
+func TestLegacyRestoreIsAtomicOnEveryServer(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	g.put(l, "same", "1")
 	g.put(l, "gone", "1")
 	g.put(l, "changed", "1")
-	g.step(time.Second)
-	state := savedState(t, l.View())
+	g.advance(time.Second)
+	saved := savedState(t, l.View())
 	before := keysAndNodes(l.View())
-	g.do(l, deleteKey("gone"))
+	g.mustApply(l, deleteKey("gone"))
 	g.put(l, "changed", "2")
 	g.put(l, "new", "2")
 	same, sameIndex := l.View().KV.Get("same", nil)
@@ -30,16 +30,16 @@ func TestRestoreIsOneWriteOnEveryServer(t *testing.T) {
 	for _, key := range []string{"same", "gone", "changed", "new"} {
 		l.View().KV.Get(key, radix.NewWaiter(func() { woken = append(woken, key) }))
 	}
-	cmds := uploadOf(state)
+	cmds := legacyRestoreCommands(saved)
 	old := keysAndNodes(l.View())
 	for _, cmd := range cmds[:len(cmds)-1] {
-		g.do(g.follower(), cmd)
+		g.mustApply(g.follower(), cmd)
 	}
 	if d := gocmp.Diff(old, keysAndNodes(l.View())); d != "" || len(woken) > 0 {
 		t.Fatalf("before the last entry: woken %v, %s", woken, d)
 	}
-	res := g.do(g.follower(), cmds[len(cmds)-1])
-	g.step(time.Second)
+	res := g.mustApply(g.follower(), cmds[len(cmds)-1])
+	g.advance(time.Second)
 	for _, n := range g.nodes {
 		if d := gocmp.Diff(before, keysAndNodes(n.View())); d != "" {
 			t.Errorf("%s: %s", n.cfg.Name, d)
@@ -62,17 +62,17 @@ func TestRestoreIsOneWriteOnEveryServer(t *testing.T) {
 	}
 }
 
-func TestUploadThatNobodyGoesOnWithIsGivenUp(t *testing.T) {
+func TestIdleLegacyRestoreIsAborted(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	g.do(l, state.BeginRestoreCommand(7, 100))
-	g.step(uploadTimeout / 2)
-	g.do(l, state.RestorePartCommand(7, 0, []byte("x")))
-	g.step(uploadTimeout / 2)
+	g.mustApply(l, state.BeginRestoreCommand(7, 100))
+	g.advance(uploadTimeout / 2)
+	g.mustApply(l, state.RestoreChunkCommand(7, 0, []byte("x")))
+	g.advance(uploadTimeout / 2)
 	if l.View().Upload == nil {
 		t.Fatal("it was given up while parts arrived")
 	}
-	g.step(uploadTimeout)
+	g.advance(uploadTimeout)
 	for _, n := range g.nodes {
 		if n.View().Upload != nil {
 			t.Errorf("%s still has it", n.cfg.Name)
@@ -80,42 +80,42 @@ func TestUploadThatNobodyGoesOnWithIsGivenUp(t *testing.T) {
 	}
 }
 
-func TestMembersAreSeenAsTheyAreAfterARestore(t *testing.T) {
+func TestMembersAreReconciledAfterRestore(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	state := savedState(t, state.NewMachine().View) // nobody was there
-	for _, cmd := range uploadOf(state) {
-		g.do(l, cmd)
+	for _, cmd := range legacyRestoreCommands(state) {
+		g.mustApply(l, cmd)
 	}
-	g.step(100 * time.Millisecond)
+	g.advance(100 * time.Millisecond)
 	for _, n := range g.nodes {
-		if got := health(l, n.cfg.Name); got != catalog.Passing {
+		if got := nodeStatus(l, n.cfg.Name); got != catalog.Passing {
 			t.Errorf("%s is %s", n.cfg.Name, got)
 		}
 	}
 }
 
-func TestARestoreIsOneWriteOnEveryServer(t *testing.T) {
+func TestRestoreIsAtomicOnEveryServer(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	g.put(l, "same", "1")
 	g.put(l, "gone", "1")
-	g.step(time.Second)
-	state := savedState(t, l.View())
+	g.advance(time.Second)
+	saved := savedState(t, l.View())
 	g.put(l, "new", "2")
 	var woken []string
 	for _, key := range []string{"same", "new"} {
 		l.View().KV.Get(key, radix.NewWaiter(func() { woken = append(woken, key) }))
 	}
-	cmds := backupOf(state)
+	cmds := restoreCommands(saved)
 	for _, cmd := range cmds[:len(cmds)-1] {
-		g.do(g.follower(), cmd)
+		g.mustApply(g.follower(), cmd)
 	}
 	if e, _ := l.View().KV.Get("new", nil); e == nil || len(woken) > 0 {
 		t.Fatalf("before the last entry: woken %v, new is %+v", woken, e)
 	}
-	res := g.do(g.follower(), cmds[len(cmds)-1])
-	g.step(time.Second)
+	res := g.mustApply(g.follower(), cmds[len(cmds)-1])
+	g.advance(time.Second)
 	for _, n := range g.nodes {
 		if e, index := n.View().KV.Get("new", nil); e != nil || index != res.Index {
 			t.Errorf("%s has %+v at %d, want none at %d", n.cfg.Name, e, index, res.Index)
@@ -131,26 +131,26 @@ func TestARestoreIsOneWriteOnEveryServer(t *testing.T) {
 
 // A restore is written when the leader has read the backup, and others write
 // meanwhile. Who is slower than the leader applies nothing more until it has, too.
-func TestWritesGoOnWhileABackupIsRead(t *testing.T) {
+func TestWritesContinueWhileBackupLoads(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	g.put(l, "a", "then")
-	state := savedState(t, l.View())
+	saved := savedState(t, l.View())
 	for _, n := range g.nodes {
-		n.slow = true
+		n.manualLoads = true
 	}
-	cmds := backupOf(state)
+	cmds := restoreCommands(saved)
 	for _, cmd := range cmds[:len(cmds)-1] {
-		g.do(l, cmd)
+		g.mustApply(l, cmd)
 	}
-	restored := func() bool { return g.wait(g.send(g.follower(), cmds[len(cmds)-1])).Result.OK }
+	tryRestore := func() bool { return g.wait(g.send(g.follower(), cmds[len(cmds)-1])).Result.OK }
 	g.put(l, "a", "now")
-	g.step(time.Second)
-	if e, _ := l.View().KV.Get("a", nil); string(e.Value) != "now" || restored() {
+	g.advance(time.Second)
+	if e, _ := l.View().KV.Get("a", nil); string(e.Value) != "now" || tryRestore() {
 		t.Fatalf("it is restored before the leader has read it: %+v", e)
 	}
-	g.load(l)
-	if !restored() {
+	g.finishLoad(l)
+	if !tryRestore() {
 		t.Fatal("the leader has read it, and it is not restored")
 	}
 	g.put(l, "b", "after")
@@ -158,28 +158,28 @@ func TestWritesGoOnWhileABackupIsRead(t *testing.T) {
 		t.Fatalf("after the restore: %+v", e)
 	}
 	f := g.follower()
-	g.step(time.Second)
+	g.advance(time.Second)
 	if e, _ := f.View().KV.Get("a", nil); string(e.Value) != "now" {
 		t.Fatalf("a follower that still reads has %+v", e)
 	}
-	g.load(f)
-	g.step(time.Second)
+	g.finishLoad(f)
+	g.advance(time.Second)
 	if f.View().Hash() != l.View().Hash() {
 		t.Error("when it has read the backup it is not as the leader is")
 	}
 }
 
-func TestABackupThatNobodyGoesOnWithIsGivenUp(t *testing.T) {
+func TestIdleRestoreIsAborted(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	g.do(l, state.BackupPartCommand(7, 0, []byte("x")))
-	g.step(uploadTimeout / 2)
-	g.do(l, state.BackupPartCommand(7, 1, []byte("x")))
-	g.step(uploadTimeout / 2)
+	g.mustApply(l, state.BackupChunkCommand(7, 0, []byte("x")))
+	g.advance(uploadTimeout / 2)
+	g.mustApply(l, state.BackupChunkCommand(7, 1, []byte("x")))
+	g.advance(uploadTimeout / 2)
 	if l.View().Backup == nil {
 		t.Fatal("it was given up while parts arrived")
 	}
-	g.step(uploadTimeout)
+	g.advance(uploadTimeout)
 	for _, n := range g.nodes {
 		if n.View().Backup != nil {
 			t.Errorf("%s still has it", n.cfg.Name)

@@ -25,12 +25,12 @@ type Effects struct {
 	Loads        []*LoadTask   // read these saved states, then call Loaded
 	Wake         []func()      // call these on another goroutine: they wake readers of a replaced state
 	Peers        []PeerMessage // send these over the server port; they may be lost
-	Answers      []Answer      // the requests that have ended
+	Responses    []Response    // the requests that have ended
 	swim.Effects               // of gossip
 
-	Recovery RecoveryOutcome // not 0: Config.Recovery has ended, and must not be passed again
-	Resigned bool            // a Resign is complete: the driver may stop
-	Fatal    error           // the server cannot continue: stop it and show the error
+	Recovery    RecoveryOutcome // not 0: Config.Recovery has ended, and must not be passed again
+	ReadyToStop bool            // a Resign is complete: the driver may stop
+	Fatal       error           // the server cannot continue: stop it and show the error
 }
 
 // Server is the core of one server: Raft, gossip, the replicated state, and the
@@ -43,7 +43,7 @@ type Server struct {
 	*swim.Pool
 	raft     *raft.Raft
 	machine  state.Machine
-	applying []state.Entry // by the last call of commands
+	entryBuf []state.Entry // by the last call of commands
 	writes   writes
 	barriers barriers
 	duties   duties
@@ -52,24 +52,24 @@ type Server struct {
 
 	snapshots   snapshots
 	loading     loading
-	reading     *LoadTask // the last task that read a complete backup
+	backupLoad  *LoadTask // the last task that read a complete backup
 	coordinates coordinates
 	contact     contact
-	resigning   *resignation // nil unless Resign was called
-	leaving     *withdrawal  // nil unless Withdraw was called
+	shutdown    *shutdownState // nil unless Resign was called
+	leaving     *leaveState    // nil unless Withdraw was called
 
-	out      Effects
-	given    []PeerMessage // returned by the last call of Effects; kept to reuse its memory
-	fatal    error         // returned by Effects; the server does nothing any more
-	lastSeen leadership    // as of the last settle
-	retryAt  time.Duration // when waiting writes are tried again; 0: none wait
+	out       Effects
+	lastPeers []PeerMessage // returned by the last call of Effects; kept to reuse its memory
+	fatal     error         // returned by Effects; the server does nothing any more
+	lastSeen  leadership    // as of the last settle
+	retryAt   time.Duration // when waiting writes are tried again; 0: none wait
 
 	nextCleanup time.Duration // when the next slice of a cleanup is due
 
-	membersChanged bool          // since the last Status
-	meetUntil      time.Duration // see Config.MeetTimeout; 0 once the wait is over
-	gossipEpoch    raft.Epoch    // the highest that gossip shows for this cluster
-	remoteEpoch    raft.Epoch    // see NoteEpoch
+	membersChanged    bool          // since the last Status
+	discoveryDeadline time.Duration // see Config.DiscoveryTimeout; 0 once the wait is over
+	gossipEpoch       raft.Epoch    // the highest that gossip shows for this cluster
+	remoteEpoch       raft.Epoch    // see SetRemoteEpoch
 
 	published atomic.Pointer[state.View]
 	lease     atomic.Int64 // nanoseconds: View is current until then
@@ -91,7 +91,7 @@ const retryInterval = 50 * time.Millisecond
 // log, and the View that LoadView read from the snapshot, or nil if there is
 // none.
 func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View) (*Server, error) {
-	cfg.fill()
+	cfg.setDefaults()
 	var got uint64
 	if snapshot != nil {
 		got = snapshot.Index
@@ -102,14 +102,14 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 	s := &Server{
 		cfg:         cfg,
 		machine:     state.NewMachine(),
-		reading:     new(LoadTask),
+		backupLoad:  new(LoadTask),
 		writes:      newWrites(forwardID(cfg.Rand.Uint64() >> 1)),
 		barriers:    barriers{rounds: map[raft.ReadID]*round{}},
 		duties:      newDuties(),
 		coordinates: coordinates{waiting: map[string]coordinate.Coordinate{}},
 	}
 	s.machine.Level = cfg.Level
-	s.contact.at.Store(never)
+	s.contact.currentAt.Store(never)
 	if snapshot != nil {
 		s.machine.View = snapshot
 		s.snapshots.last = snapshot.Index
@@ -122,7 +122,7 @@ func New(now time.Duration, cfg Config, stored raft.Stored, snapshot *state.View
 		return nil, fmt.Errorf("server: gossip: %w", err)
 	}
 	s.Pool = pool
-	s.settle(now)
+	s.runUntilIdle(now)
 	return s, nil
 }
 
@@ -133,7 +133,7 @@ func (s *Server) restore(now time.Duration, stored raft.Stored) (err error) {
 		return fmt.Errorf("server: raft: %w", err)
 	}
 	s.boot = s.newBootstrap()
-	s.beginRecovery(now)
+	s.startRecovery(now)
 	s.resume(now, stored)
 	return nil
 }
@@ -158,7 +158,7 @@ func (s *Server) Deadline() time.Duration {
 	if s.fatal != nil {
 		return raft.Never
 	}
-	if s.behind() {
+	if s.hasBacklog() {
 		return 0
 	}
 	d := min(s.raft.Deadline(), s.Pool.Deadline(), s.duties.deadline(s.isLeader()))
@@ -180,8 +180,8 @@ func (s *Server) Deadline() time.Duration {
 	if s.retryAt > 0 {
 		d = min(d, s.retryAt)
 	}
-	if s.resigning != nil {
-		d = min(d, s.resigning.due)
+	if s.shutdown != nil {
+		d = min(d, s.shutdown.deadline)
 	}
 	if s.needsCleanup() {
 		d = min(d, s.nextCleanup)
@@ -202,11 +202,11 @@ func (s *Server) Deadline() time.Duration {
 func (s *Server) ReceivePeer(now time.Duration, from raft.NodeID, b PeerBody) {
 	switch {
 	case b.Raft != nil && s.isUnfenced(b.Raft):
-		s.traceRefusal(now, swim.Member{ID: string(from), Name: s.nameOf(from), Addr: s.addrOf(from)}, "runs an older release with the history from before the recovery; stop it and remove its raft directory")
+		s.warnRejected(now, swim.Member{ID: string(from), Name: s.nameOf(from), Addr: s.addrOf(from)}, "runs an older release with the history from before the recovery; stop it and remove its raft directory")
 	case b.Raft != nil:
 		s.raft.Receive(now, *b.Raft)
 		if s.raft.Leader() == from {
-			s.contact.heard(now, s.raft.Term(), b.Raft.Body)
+			s.contact.observe(now, s.raft.Term(), b.Raft.Body)
 		}
 	case b.Forward != nil:
 		s.receiveForward(now, from, b.Forward)
@@ -231,26 +231,26 @@ func (s *Server) Effects(now time.Duration) Effects {
 	if s.fatal != nil {
 		return Effects{Fatal: s.fatal}
 	}
-	s.settle(now)
+	s.runUntilIdle(now)
 	out := s.out
 	s.fatal = out.Fatal
-	clear(s.given)
-	s.out, s.given = Effects{Peers: s.given[:0]}, out.Peers
+	clear(s.lastPeers)
+	s.out, s.lastPeers = Effects{Peers: s.lastPeers[:0]}, out.Peers
 	return out
 }
 
-// settle lets the parts of the server react to each other until nothing changes
+// runUntilIdle lets the parts of the server react to each other until nothing changes
 // any more. After a Fatal error it does nothing: the entry that could not be
 // applied is missing from the state.
-func (s *Server) settle(now time.Duration) {
-	s.catchUp(now)
+func (s *Server) runUntilIdle(now time.Duration) {
+	s.applyBacklog(now)
 	for s.out.Fatal == nil {
 		s.runRecovery(now)
-		s.holdBack(now)
-		s.noticeLeadership(now)
-		s.settleTransfers()
-		s.resign(now)
-		s.withdraw(now)
+		s.updateAbstention(now)
+		s.checkLeadership(now)
+		s.finishTransfers()
+		s.advanceShutdown(now)
+		s.advanceLeave(now)
 		s.startRounds(now)
 		s.runBootstrap(now)
 		s.runDuties(now)
@@ -261,7 +261,7 @@ func (s *Server) settle(now time.Duration) {
 		}
 	}
 	s.out.Fatal = cmp.Or(s.out.Fatal, s.raft.Err())
-	s.publishTimes(now)
+	s.publishFreshness(now)
 }
 
 // drainRaft carries out the effects of Raft.
@@ -273,7 +273,7 @@ func (s *Server) drainRaft(now time.Duration) bool {
 	s.out.SnapshotParts = append(s.out.SnapshotParts, e.SnapshotParts...)
 	s.out.SnapshotReads = append(s.out.SnapshotReads, e.SnapshotReads...)
 	if e.Restore != nil {
-		s.install(now, e.Restore)
+		s.installSnapshot(now, e.Restore)
 	}
 	if e.Write != nil {
 		s.out.Writes = append(s.out.Writes, *e.Write)
@@ -304,8 +304,8 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 		return
 	}
 	before := s.machine.View.Level
-	slice := entries[:min(len(entries), applySlice)]
-	results, notify, err := s.machine.Apply(s.commands(slice))
+	batch := entries[:min(len(entries), maxApplyBatch)]
+	results, notify, err := s.machine.Apply(s.stateEntries(batch))
 	if err != nil {
 		s.out.Fatal = err
 		return
@@ -317,39 +317,39 @@ func (s *Server) apply(now time.Duration, entries []raft.Entry) {
 	notify()
 	for i, result := range results {
 		s.snapshots.bytes += len(entries[i].Data)
-		s.settleWrite(now, entries[i], result)
+		s.resolveWrite(now, entries[i], result)
 	}
 	if s.duties.ready {
-		s.duties.timers.begin(now, s.machine.Begun)
+		s.duties.timers.start(now, s.machine.StartedTimers)
 	}
-	s.machine.Begun = nil
+	s.machine.StartedTimers = nil
 	for _, old := range s.machine.Replaced {
 		s.out.Wake = append(s.out.Wake, old.AbandonKeys)
 	}
 	s.machine.Replaced = nil
 	s.loadBackup(now)
 	s.loading.waiting = entries[len(results):]
-	if len(results) < len(slice) {
+	if len(results) < len(batch) {
 		s.trace(now, "restore: %d entries wait until it has read the backup", len(s.loading.waiting))
-		s.loading.task = s.reading
+		s.loading.task = s.backupLoad
 	}
 	if s.machine.Restored { // the restored catalog may be wrong about the members of today
-		s.machine.Restored, s.duties.nextFull = false, now
+		s.machine.Restored, s.duties.nextFullReconcile = false, now
 	}
 }
 
-// commands converts entries for the state. The result is valid until the next
+// stateEntries converts entries for the state. The result is valid until the next
 // call.
-func (s *Server) commands(entries []raft.Entry) []state.Entry {
-	s.applying = s.applying[:0]
+func (s *Server) stateEntries(entries []raft.Entry) []state.Entry {
+	s.entryBuf = s.entryBuf[:0]
 	for _, e := range entries {
-		s.applying = append(s.applying, stateEntry(e))
+		s.entryBuf = append(s.entryBuf, stateEntry(e))
 	}
-	return s.applying
+	return s.entryBuf
 }
 
-// noticeLeadership reacts to a change of role or leader.
-func (s *Server) noticeLeadership(now time.Duration) {
+// checkLeadership reacts to a change of role or leader.
+func (s *Server) checkLeadership(now time.Duration) {
 	l := leadership{s.raft.Role(), s.raft.Leader(), s.raft.Term()}
 	if l != s.lastSeen {
 		if l.leader != "" && (l.leader != s.lastSeen.leader || l.role != s.lastSeen.role) {
@@ -357,7 +357,7 @@ func (s *Server) noticeLeadership(now time.Duration) {
 			s.redispatch(now)
 		}
 		if l.role == raft.Leader && s.lastSeen.role != raft.Leader {
-			s.duties.begin(now)
+			s.duties.reset(now)
 		}
 		s.lastSeen = l
 	}
@@ -376,20 +376,20 @@ func (s *Server) noticeLeadership(now time.Duration) {
 
 func (s *Server) isLeader() bool { return s.raft.Role() == raft.Leader }
 
-func (s *Server) answer(a Answer) { s.out.Answers = append(s.out.Answers, a) }
+func (s *Server) respond(resp Response) { s.out.Responses = append(s.out.Responses, resp) }
 
-// publishTimes publishes how current the View is, for readers on other
+// publishFreshness publishes how current the View is, for readers on other
 // goroutines.
-func (s *Server) publishTimes(now time.Duration) {
-	s.contact.applied(s.machine.View)
+func (s *Server) publishFreshness(now time.Duration) {
+	s.contact.advance(s.machine.View)
 	lease := s.raft.LeaseUntil()
 	if s.machine.View.Term < uint64(s.raft.Term()) {
 		lease = 0 // entries that earlier leaders have acknowledged are not applied yet
 	}
 	s.lease.Store(int64(lease))
 	if s.Current(now) {
-		s.contact.at.Store(int64(now))
+		s.contact.currentAt.Store(int64(now))
 	}
-	s.openGate(now)
+	s.updateViewAge(now)
 	s.publishStatus(now)
 }

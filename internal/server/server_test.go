@@ -16,12 +16,12 @@ import (
 	"praetor/swim"
 )
 
-func TestServersThatMeetMakeOneCluster(t *testing.T) {
+func TestExpectedServersBootstrapOneCluster(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	for _, n := range g.nodes {
 		if c := n.raft.Config(); len(c.Voters) != 3 {
-			g.until(n.cfg.Name+" knows the voters", time.Second, func() bool { return len(n.raft.Config().Voters) == 3 })
+			g.waitUntil(n.cfg.Name+" knows the voters", time.Second, func() bool { return len(n.raft.Config().Voters) == 3 })
 		}
 		if n.raft.Cluster() != l.raft.Cluster() {
 			t.Errorf("%s is in cluster %x, the leader in %x", n.cfg.Name, n.raft.Cluster(), l.raft.Cluster())
@@ -31,7 +31,7 @@ func TestServersThatMeetMakeOneCluster(t *testing.T) {
 
 func TestFewerServersThanExpectedWait(t *testing.T) {
 	g := newGroup(t, 2, expecting(3))
-	g.step(time.Minute)
+	g.advance(time.Minute)
 	for _, n := range g.nodes {
 		if n.inCluster() {
 			t.Errorf("%s made a cluster of two", n.cfg.Name)
@@ -42,58 +42,58 @@ func TestFewerServersThanExpectedWait(t *testing.T) {
 // The founder writes the cluster's ID down before it is elected. If it starts again
 // without an entry in its log, it has drawn another one, and must found all the same:
 // nobody else does.
-func TestFounderThatStartsAgainBeforeItsElectionFoundsTheCluster(t *testing.T) {
-	g := &group{t: t, answers: map[RequestID][]Answer{}, frozen: true}
+func TestBootstrapSurvivesRestartBeforeElection(t *testing.T) {
+	g := &testGroup{t: t, responses: map[RequestID][]Response{}, holdMessages: true}
 	for i := range 3 {
 		g.start(i, expecting(3), diskLog{})
 		g.nodes[i].Join(g.now, g.nodes[0].cfg.Gossip.Addr)
 		g.drain()
 	}
-	founder := g.nodes[0]
-	if h := founder.log.stored.Hard; h.Cluster == 0 || len(founder.log.stored.Entries) > 0 {
-		t.Fatalf("it stands for election, with %+v on its disk", founder.log.stored)
+	candidate := g.nodes[0]
+	if h := candidate.log.stored.Hard; h.Cluster == 0 || len(candidate.log.stored.Entries) > 0 {
+		t.Fatalf("it stands for election, with %+v on its disk", candidate.log.stored)
 	}
-	founder.up, g.frozen, g.held = false, false, nil
+	candidate.up, g.holdMessages, g.held = false, false, nil
 	g.start(0, func(_ int, c *Config) {
 		c.Expect, c.Rand = 3, rand.New(rand.NewPCG(1, 2))
-	}, founder.log)
+	}, candidate.log)
 	g.nodes[0].Join(g.now, g.nodes[1].cfg.Gossip.Addr)
 	g.drain()
 	g.leader()
 }
 
 // The first server comes back with an empty disk, before those that have the data.
-func TestBootstrapWaitsForThoseWhoMayHaveACluster(t *testing.T) {
-	alone := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
-	g := &group{t: t, answers: map[RequestID][]Answer{}}
-	second := g.start(0, alone, diskLog{})
-	g.step(time.Minute)
+func TestHeldBootstrapJoinsExistingCluster(t *testing.T) {
+	holdBootstrap := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
+	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
+	second := g.start(0, holdBootstrap, diskLog{})
+	g.advance(time.Minute)
 	if second.raft.LastIndex() > 0 {
 		t.Fatal("it made a cluster before anybody answered")
 	}
 	first := g.start(1, func(_ int, c *Config) { c.Bootstrap = true }, diskLog{})
-	g.until("the first one leads", 5*time.Second, first.isLeader)
+	g.waitUntil("the first one leads", 5*time.Second, first.isLeader)
 	second.Join(g.now, first.cfg.Gossip.Addr)
 	g.drain()
-	g.until("the second one votes in the first one's cluster", 20*time.Second, func() bool {
+	g.waitUntil("the second one votes in the first one's cluster", 20*time.Second, func() bool {
 		return first.raft.Config().IsVoter(second.cfg.ID)
 	})
 }
 
-func TestAloneOfTwoThatBootstrap(t *testing.T) {
-	alone := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
-	g := &group{t: t, answers: map[RequestID][]Answer{}}
-	a, b := g.start(0, alone, diskLog{}), g.start(1, alone, diskLog{})
+func TestTwoHeldBootstrapServersFormOneCluster(t *testing.T) {
+	holdBootstrap := func(_ int, c *Config) { c.Bootstrap, c.HoldBootstrap = true, true }
+	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
+	a, b := g.start(0, holdBootstrap, diskLog{}), g.start(1, holdBootstrap, diskLog{})
 	a.Join(g.now, b.cfg.Gossip.Addr)
 	g.drain()
-	g.until("both vote in one cluster", 20*time.Second, func() bool {
+	g.waitUntil("both vote in one cluster", 20*time.Second, func() bool {
 		return len(a.raft.Config().Voters) == 2 && len(b.raft.Config().Voters) == 2
 	})
 }
 
 // It is enough to tell one server how many there will be.
-func TestOneOfThreeIsToldHowMany(t *testing.T) {
-	g := &group{t: t, answers: map[RequestID][]Answer{}}
+func TestExpectOnOneServerIsEnough(t *testing.T) {
+	g := &testGroup{t: t, responses: map[RequestID][]Response{}}
 	for i := range 3 {
 		g.start(i, func(i int, c *Config) {
 			if i == 1 {
@@ -108,9 +108,9 @@ func TestOneOfThreeIsToldHowMany(t *testing.T) {
 	}
 }
 
-func TestServersOfAnotherClusterAreNotTakenIn(t *testing.T) {
+func TestServerOfAnotherClusterIsNotAdded(t *testing.T) {
 	g := newGroup(t, 2, func(_ int, c *Config) { c.Bootstrap = true }) // both alone, and only then joined
-	g.step(5 * time.Second)
+	g.advance(5 * time.Second)
 	for _, n := range g.nodes {
 		if c := n.raft.Config(); len(c.Voters)+len(c.Learners) != 1 {
 			t.Errorf("%s has %v", n.cfg.Name, c)
@@ -129,21 +129,21 @@ func TestNewServerBecomesALearnerAndThenAVoter(t *testing.T) {
 		n := g.start(i, nil, diskLog{})
 		n.Join(g.now, first.cfg.Gossip.Addr)
 		g.drain()
-		g.until("it votes", 20*time.Second, func() bool { return first.raft.Config().IsVoter(n.cfg.ID) })
+		g.waitUntil("it votes", 20*time.Second, func() bool { return first.raft.Config().IsVoter(n.cfg.ID) })
 	}
 	if got, err := g.read(g.nodes[2], "a", state.Default); got != "1" || err != nil {
 		t.Errorf("the newcomer reads %q, %v", got, err)
 	}
 }
 
-func TestServerThatLeftIsTakenOut(t *testing.T) {
+func TestServerThatLeftIsRemoved(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	gone := g.follower()
 	gone.Leave(g.now)
-	g.step(2 * time.Second)
+	g.advance(2 * time.Second)
 	gone.up = false
 	l := g.leader()
-	g.until("it is no member", 20*time.Second, func() bool { return !l.raft.Config().Contains(gone.cfg.ID) })
+	g.waitUntil("it is no member", 20*time.Second, func() bool { return !l.raft.Config().Contains(gone.cfg.ID) })
 	if n, _ := l.View().Catalog.Node(gone.cfg.Name, nil); n != nil {
 		t.Errorf("the catalog still has %v", n)
 	}
@@ -153,8 +153,8 @@ func TestWriteAtAnyServerIsAppliedOnAll(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.leader()
 	for i, n := range g.nodes {
-		if a := g.put(n, fmt.Sprint("k", i), n.cfg.Name); a.Err != nil || !a.Result.OK || a.Result.Index == 0 {
-			t.Fatalf("put at %s: %+v", n.cfg.Name, a)
+		if resp := g.put(n, fmt.Sprint("k", i), n.cfg.Name); resp.Err != nil || !resp.Result.OK || resp.Result.Index == 0 {
+			t.Fatalf("put at %s: %+v", n.cfg.Name, resp)
 		}
 	}
 	for i := range g.nodes {
@@ -166,131 +166,131 @@ func TestWriteAtAnyServerIsAppliedOnAll(t *testing.T) {
 	}
 }
 
-func TestWriteWaitsForALeaderAndThenGivesUp(t *testing.T) {
+func TestWriteWithoutLeaderTimesOut(t *testing.T) {
 	g := newGroup(t, 2, expecting(3))
 	id := g.submit(g.nodes[0], "a", "1")
-	g.step(DefaultHoldTimeout - time.Second)
-	if len(g.answers[id]) > 0 {
-		t.Fatalf("answered early: %v", g.answers[id])
+	g.advance(DefaultHoldTimeout - time.Second)
+	if len(g.responses[id]) > 0 {
+		t.Fatalf("answered early: %v", g.responses[id])
 	}
-	if a := g.wait(id); a.Err != state.ErrNoLeader {
-		t.Errorf("got %v, want ErrNoLeader", a.Err)
+	if resp := g.wait(id); resp.Err != state.ErrNoLeader {
+		t.Errorf("got %v, want ErrNoLeader", resp.Err)
 	}
 }
 
-func TestWriteThatWaitsIsDoneWhenThereIsALeader(t *testing.T) {
+func TestWaitingWriteSucceedsOnceLeaderIsElected(t *testing.T) {
 	g := newGroup(t, 2, expecting(3))
 	id := g.submit(g.nodes[0], "a", "1")
 	n := g.start(2, expecting(3), diskLog{})
 	n.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
-	if a := g.wait(id); a.Err != nil || !a.Result.OK {
-		t.Errorf("got %+v", a)
+	if resp := g.wait(id); resp.Err != nil || !resp.Result.OK {
+		t.Errorf("got %+v", resp)
 	}
 }
 
 func TestWriteInAMinorityIsNotAcknowledged(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
-	old.cut = true
+	old.partitioned = true
 	id := g.submit(old, "a", "minority")
-	g.until("another leads", 5*time.Second, func() bool {
+	g.waitUntil("another leads", 5*time.Second, func() bool {
 		return g.find(func(n *node) bool { return n != old && n.isLeader() }) != nil
 	})
-	if a := g.put(g.leader(), "a", "majority"); a.Err != nil {
-		t.Fatal(a)
+	if resp := g.put(g.leader(), "a", "majority"); resp.Err != nil {
+		t.Fatal(resp)
 	}
-	if len(g.answers[id]) > 0 {
-		t.Fatalf("the minority answered %v", g.answers[id])
+	if len(g.responses[id]) > 0 {
+		t.Fatalf("the minority answered %v", g.responses[id])
 	}
-	old.cut = false
+	old.partitioned = false
 	// Another leader's entry took the place of the old one's. The write is
 	// certainly not in the log, so it is sent again and succeeds.
-	if a := g.wait(id); a.Err != nil || !a.Result.OK {
-		t.Errorf("got %+v", a)
+	if resp := g.wait(id); resp.Err != nil || !resp.Result.OK {
+		t.Errorf("got %+v", resp)
 	}
 	if got, err := g.read(g.leader(), "a", state.Default); got != "minority" || err != nil {
 		t.Errorf("the write was acknowledged last, and a is %q, %v", got, err)
 	}
 }
 
-func TestWriteWhoseConnectionBrokeIsOfUnknownOutcome(t *testing.T) {
+func TestWriteOnLostConnectionHasUnknownOutcome(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	f := g.follower()
 	l := g.leader()
-	g.frozen = true
+	g.holdMessages = true
 	id := g.submit(f, "a", "1")
 	f.PeerLost(g.now, l.cfg.ID)
 	g.drain()
-	if a := g.wait(id); a.Err != state.ErrLeadershipLost {
-		t.Errorf("got %v, want ErrLeadershipLost", a.Err)
+	if resp := g.wait(id); resp.Err != state.ErrLeadershipLost {
+		t.Errorf("got %v, want ErrLeadershipLost", resp.Err)
 	}
 }
 
-func TestWriteThatCertainlyDidNotArriveIsSentAgain(t *testing.T) {
+func TestUndeliveredWriteIsRetried(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	f, l := g.follower(), g.leader()
-	l.cut = true
+	l.partitioned = true
 	id := g.submit(f, "a", "1")
-	g.step(100 * time.Millisecond)
-	if len(g.answers[id]) > 0 {
-		t.Fatalf("answered %v", g.answers[id])
+	g.advance(100 * time.Millisecond)
+	if len(g.responses[id]) > 0 {
+		t.Fatalf("answered %v", g.responses[id])
 	}
-	l.cut = false
-	if a := g.wait(id); a.Err != nil || !a.Result.OK {
-		t.Errorf("got %+v", a)
+	l.partitioned = false
+	if resp := g.wait(id); resp.Err != nil || !resp.Result.OK {
+		t.Errorf("got %+v", resp)
 	}
 }
 
-func TestProposedWriteThatTimesOutIsOfUnknownOutcome(t *testing.T) {
+func TestProposedWriteThatTimesOutHasUnknownOutcome(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
-	old.cut = true
-	if a := g.wait(g.submit(old, "a", "1")); a.Err != state.ErrTimeout {
-		t.Errorf("got %v, want ErrTimeout", a.Err)
+	old.partitioned = true
+	if resp := g.wait(g.submit(old, "a", "1")); resp.Err != state.ErrTimeout {
+		t.Errorf("got %v, want ErrTimeout", resp.Err)
 	}
 }
 
-func TestStrayRepliesFindNothing(t *testing.T) {
+func TestStrayRepliesAreIgnored(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	f, l := g.follower(), g.leader()
 	other := g.find(func(n *node) bool { return n != f && n != l })
-	g.frozen = true
+	g.holdMessages = true
 	id := g.submit(f, "a", "1")
 	sent := g.held[len(g.held)-1].m.Body.Forward
 	stray := state.Result{Index: 9, OK: true}
-	for early := range forwardID(100) { // an earlier life counted from somewhere else
-		f.ReceivePeer(g.now, l.cfg.ID, PeerBody{Reply: &Reply{ID: early, Result: stray}})
+	for oldID := range forwardID(100) { // an earlier life counted from somewhere else
+		f.ReceivePeer(g.now, l.cfg.ID, PeerBody{Reply: &Reply{ID: oldID, Result: stray}})
 	}
 	f.ReceivePeer(g.now, other.cfg.ID, PeerBody{Reply: &Reply{ID: sent.ID, Result: stray}}) // nobody asked it
 	g.drain()
-	if len(g.answers[id]) > 0 {
-		t.Errorf("a stray reply was taken: %v", g.answers[id])
+	if len(g.responses[id]) > 0 {
+		t.Errorf("a stray reply was taken: %v", g.responses[id])
 	}
 }
 
-func TestWritesBeyondTheBoundAreRefused(t *testing.T) {
+func TestWritesOverTheLimitsAreRejected(t *testing.T) {
 	g := newGroup(t, 2, func(_ int, c *Config) { c.Expect, c.MaxRequests = 3, 2 })
 	g.submit(g.nodes[0], "a", "1")
 	g.submit(g.nodes[0], "b", "1")
-	if a := g.wait(g.submit(g.nodes[0], "c", "1")); a.Err != state.ErrBusy {
-		t.Errorf("got %v, want ErrBusy", a.Err)
+	if resp := g.wait(g.submit(g.nodes[0], "c", "1")); resp.Err != state.ErrBusy {
+		t.Errorf("got %v, want ErrBusy", resp.Err)
 	}
 	g.nextID++
 	g.nodes[0].Submit(g.now, g.nextID, make([]byte, state.MaxCommand+1))
 	g.drain()
-	if a := g.wait(g.nextID); a.Err != state.ErrTooLarge {
-		t.Errorf("got %v, want ErrTooLarge", a.Err)
+	if resp := g.wait(g.nextID); resp.Err != state.ErrTooLarge {
+		t.Errorf("got %v, want ErrTooLarge", resp.Err)
 	}
 }
 
-func TestFailedConditionChangesNothing(t *testing.T) {
+func TestFailedCASChangesNothing(t *testing.T) {
 	g := newGroup(t, 1, func(_ int, c *Config) { c.Bootstrap = true })
 	l := g.leader()
 	g.nextID++
 	l.Submit(g.now, g.nextID, state.KVCommand(kv.Command{Op: kv.OpCAS, Key: "a", CAS: 97}))
 	g.drain()
-	if a := g.wait(g.nextID); a.Err != nil || a.Result.OK || a.Result.Err != "" {
-		t.Errorf("got %+v", a)
+	if resp := g.wait(g.nextID); resp.Err != nil || resp.Result.OK || resp.Result.Err != "" {
+		t.Errorf("got %+v", resp)
 	}
 	if e, _ := l.View().KV.Get("a", nil); e != nil {
 		t.Errorf("the key is there: %+v", e)
@@ -298,7 +298,7 @@ func TestFailedConditionChangesNothing(t *testing.T) {
 }
 
 // What does not fit a reply would cost the connection between the two servers.
-func TestRefusalThatQuotesLongNamesCrossesTheWire(t *testing.T) {
+func TestLongErrorIsTruncatedInReply(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	name := strings.Repeat("\u00ad", catalog.MaxName/2) // not printable, so that %q makes three bytes of one
 	g.nextID++
@@ -307,8 +307,8 @@ func TestRefusalThatQuotesLongNamesCrossesTheWire(t *testing.T) {
 		Checks: []catalog.Check{{Node: name, CheckID: name, ServiceID: name, Status: catalog.Passing}},
 	}))
 	g.drain()
-	if a := g.wait(g.nextID); a.Err != nil || len(a.Result.Err) != state.MaxErrText {
-		t.Errorf("got an error of %d bytes, %v", len(a.Result.Err), a.Err)
+	if resp := g.wait(g.nextID); resp.Err != nil || len(resp.Result.Err) != state.MaxErrText {
+		t.Errorf("got an error of %d bytes, %v", len(resp.Result.Err), resp.Err)
 	}
 }
 
@@ -316,31 +316,31 @@ func TestRefusalThatQuotesLongNamesCrossesTheWire(t *testing.T) {
 func TestReadsShareRounds(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	f := g.follower()
-	g.frozen = true
+	g.holdMessages = true
 	for range 1000 {
 		g.nextID++
 		f.Barrier(g.now, g.nextID, state.Consistent)
 	}
 	g.drain()
-	asked := 0
+	requests := 0
 	for _, h := range g.held {
 		if h.m.Body.Raft == nil {
 			continue
 		}
 		if _, ok := h.m.Body.Raft.Body.(raft.ReadRequest); ok {
-			asked++
+			requests++
 		}
 	}
-	if asked != 1 {
-		t.Errorf("1000 reads cost %d requests, want 1", asked)
+	if requests != 1 {
+		t.Errorf("1000 reads cost %d requests, want 1", requests)
 	}
 }
 
-func TestReadInAMinorityIsNotAnswered(t *testing.T) {
+func TestOnlyStaleReadsSucceedInAMinority(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
-	old.cut = true
-	g.until("its lease is over", 5*time.Second, func() bool { return !old.Current(g.now) })
+	old.partitioned = true
+	g.waitUntil("its lease is over", 5*time.Second, func() bool { return !old.Current(g.now) })
 	for _, mode := range []state.ReadMode{state.Default, state.Consistent} {
 		if v, err := g.read(old, "a", mode); err != state.ErrNoLeader {
 			t.Errorf("mode %d: got %q, %v, want ErrNoLeader", mode, v, err)
@@ -352,14 +352,14 @@ func TestReadInAMinorityIsNotAnswered(t *testing.T) {
 }
 
 // Disks that hang do not cost a leader its office, but a new one can commit nothing.
-func TestReadAtALeaderThatCannotCommitGivesUp(t *testing.T) {
+func TestReadTimesOutOnLeaderThatCannotCommit(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
 	for _, n := range g.nodes {
-		n.cut, n.hangs = n == old, n != old
+		n.partitioned, n.diskHangs = n == old, n != old
 	}
 	var l *node
-	g.until("another leads", 5*time.Second, func() bool {
+	g.waitUntil("another leads", 5*time.Second, func() bool {
 		l = g.find(func(n *node) bool { return n != old && n.isLeader() })
 		return l != nil
 	})
@@ -370,29 +370,29 @@ func TestReadAtALeaderThatCannotCommitGivesUp(t *testing.T) {
 	}
 }
 
-func TestReadSeesWhatWasAcknowledgedBefore(t *testing.T) {
+func TestReadSeesAcknowledgedWrites(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	for i := range 50 {
-		n, m := g.nodes[i%3], g.nodes[(i+1)%3]
+		writer, reader := g.nodes[i%3], g.nodes[(i+1)%3]
 		g.leader()
-		if a := g.put(n, "a", fmt.Sprint(i)); a.Err != nil {
-			t.Fatal(a)
+		if resp := g.put(writer, "a", fmt.Sprint(i)); resp.Err != nil {
+			t.Fatal(resp)
 		}
 		for _, mode := range []state.ReadMode{state.Default, state.Consistent} {
-			if got, err := g.read(m, "a", mode); got != fmt.Sprint(i) || err != nil {
+			if got, err := g.read(reader, "a", mode); got != fmt.Sprint(i) || err != nil {
 				t.Errorf("after write %d, mode %d: %q, %v", i, mode, got, err)
 			}
 		}
 		if i%10 == 9 { // and over a change of leader
 			l := g.leader()
-			l.cut = true
-			g.step(2 * time.Second)
-			l.cut = false
+			l.partitioned = true
+			g.advance(2 * time.Second)
+			l.partitioned = false
 		}
 	}
 }
 
-func TestRestartedServersHaveEverything(t *testing.T) {
+func TestDataSurvivesClusterRestart(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	for i := range 20 {
 		g.put(g.leader(), fmt.Sprint("k", i), "v")
@@ -415,17 +415,17 @@ func TestServerWithANewNameAndAddressIsStillFound(t *testing.T) {
 	old := g.follower()
 	i := slices.Index(g.nodes, old)
 	old.up = false
-	moved := netip.MustParseAddr("10.0.0.77")
+	newAddr := netip.MustParseAddr("10.0.0.77")
 	n := g.start(i, func(_ int, c *Config) {
-		c.Name, c.Addr, c.Gossip.Addr = "moved", netip.AddrPortFrom(moved, 8300), netip.AddrPortFrom(moved, 8301)
+		c.Name, c.Addr, c.Gossip.Addr = "moved", netip.AddrPortFrom(newAddr, 8300), netip.AddrPortFrom(newAddr, 8301)
 	}, old.log)
 	n.Join(g.now, g.leader().cfg.Gossip.Addr)
 	g.drain()
 	l := g.leader()
-	g.until("the old name has failed", time.Minute, func() bool {
-		return slices.ContainsFunc(l.members, func(e swim.Event) bool { return e.Kind == swim.Failed && e.Member.Name == old.cfg.Name })
+	g.waitUntil("the old name has failed", time.Minute, func() bool {
+		return slices.ContainsFunc(l.events, func(e swim.Event) bool { return e.Kind == swim.Failed && e.Member.Name == old.cfg.Name })
 	})
-	if a := l.addrOf(n.cfg.ID); a.Addr() != moved {
+	if a := l.addrOf(n.cfg.ID); a.Addr() != newAddr {
 		t.Errorf("the leader sends to it at %v", a)
 	}
 	if got := l.nameOf(n.cfg.ID); got != "moved" {
@@ -435,17 +435,17 @@ func TestServerWithANewNameAndAddressIsStillFound(t *testing.T) {
 
 // A transaction takes the way of a write at any server, and what it came to
 // finds its way back.
-func TestATransactionAtAFollowerIsAppliedOnAll(t *testing.T) {
+func TestTransactionOnFollowerIsAppliedOnAll(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	g.leader()
-	a := g.ask(g.follower(), state.TxnCommand([]state.Operation{setKey("a", "1"), nodeOperation(state.VerbSet, "x"), keyOperation(state.VerbGet, "a")}))
-	out, err := state.DecodeOutcome(a.Result.Data)
-	if a.Err != nil || err != nil || len(out.Results) != 3 || string(out.Results[2].Entry.Value) != "1" {
-		t.Fatalf("%+v: %+v, %v", a, out, err)
+	resp := g.request(g.follower(), state.TxnCommand([]state.Operation{setKey("a", "1"), nodeOperation(state.VerbSet, "x"), keyOperation(state.VerbGet, "a")}))
+	out, err := state.DecodeOutcome(resp.Result.Data)
+	if resp.Err != nil || err != nil || len(out.Results) != 3 || string(out.Results[2].Entry.Value) != "1" {
+		t.Fatalf("%+v: %+v, %v", resp, out, err)
 	}
-	a = g.ask(g.follower(), state.TxnCommand([]state.Operation{setKey("b", "1"), keyOperation(state.VerbCheckNotExists, "a")}))
-	if out, _ = state.DecodeOutcome(a.Result.Data); a.Result.OK || len(out.Errors) != 1 {
-		t.Fatalf("%+v: %+v", a, out)
+	resp = g.request(g.follower(), state.TxnCommand([]state.Operation{setKey("b", "1"), keyOperation(state.VerbCheckNotExists, "a")}))
+	if out, _ = state.DecodeOutcome(resp.Result.Data); resp.Result.OK || len(out.Errors) != 1 {
+		t.Fatalf("%+v: %+v", resp, out)
 	}
 	for _, n := range g.nodes {
 		if got, err := g.read(n, "a", state.Default); got != "1" || err != nil {

@@ -67,11 +67,11 @@ func (h Health) isReplaced(dead ServerHealth) bool {
 	})
 }
 
-// watched is what the leader remembers of a server between two looks.
-type watched struct {
-	healthy bool
-	since   time.Duration // of the last change of healthy
-	dead    time.Duration // since when it has been dead at every look; 0: it is not dead
+// healthRecord is what the leader remembers of a server between two looks.
+type healthRecord struct {
+	healthy   bool
+	since     time.Duration // of the last change of healthy
+	deadSince time.Duration // since when it has been dead at every look; 0: it is not dead
 }
 
 // health reports on every server of the configuration, and records since when
@@ -85,25 +85,25 @@ func (s *Server) health(now time.Duration) Health {
 	c, peers, last := s.raft.Config(), s.raft.Peers(), s.raft.LastIndex()
 	h := Health{Healthy: true, Servers: make([]ServerHealth, 0, len(c.Voters)+len(c.Learners))}
 	for _, p := range slices.Concat(c.Voters, c.Learners) {
-		sh := s.describe(p)
-		sh.Voter = holds(c.Voters, p.ID)
+		sh := s.gossipHealth(p)
+		sh.Voter = containsPeer(c.Voters, p.ID)
 		if p.ID == s.cfg.ID {
 			sh.Leader, sh.LastTerm, sh.LastIndex = true, s.raft.Term(), last
 		}
-		filled := true
+		caughtUp := true
 		if i := slices.IndexFunc(peers, func(ps raft.PeerStatus) bool { return ps.ID == p.ID }); i >= 0 {
 			ps := peers[i]
-			sh.LastContact, sh.LastIndex, filled = ps.Silent, ps.Match, ps.Missing == 0
+			sh.LastContact, sh.LastIndex, caughtUp = ps.Silent, ps.Match, ps.Missing == 0
 			if ps.Match > 0 {
 				sh.LastTerm = s.raft.Term() // it accepts entries of this leader only in this term
 			}
 		}
-		sh.Healthy = sh.Leader || filled && s.isHealthy(sh, s.raft.Committed())
-		sh.StableFor = now - s.watch(now, sh).since
+		sh.Healthy = sh.Leader || caughtUp && s.isHealthy(sh, s.raft.Committed())
+		sh.StableFor = now - s.recordHealth(now, sh).since
 		h.Healthy = h.Healthy && sh.Healthy
 		h.Servers = append(h.Servers, sh)
 	}
-	maps.DeleteFunc(s.duties.watched, func(id raft.NodeID, _ *watched) bool { return !c.Contains(id) })
+	maps.DeleteFunc(s.duties.healthRecords, func(id raft.NodeID, _ *healthRecord) bool { return !c.Contains(id) })
 	h.FailureTolerance = max(0, h.healthyVoters()-(h.voters()/2+1))
 	slices.SortFunc(h.Servers, func(a, b ServerHealth) int { return cmp.Compare(a.ID, b.ID) })
 	return h
@@ -114,36 +114,36 @@ func (s *Server) health(now time.Duration) Health {
 func (s *Server) isHealthy(h ServerHealth, committed raft.Index) bool {
 	c := s.machine.View.AutopilotConfig()
 	return h.Gossip == "alive" && h.LastIndex > 0 &&
-		h.LastContact <= max(c.LastContactThreshold, 2*s.heartbeat()) &&
+		h.LastContact <= max(c.LastContactThreshold, 2*s.heartbeatInterval()) &&
 		uint64(committed-min(committed, h.LastIndex)) <= c.MaxTrailingLogs
 }
 
-// watch records the health of a server. A server counts as dead only if both
+// recordHealth records the health of a server. A server counts as dead only if both
 // gossip and Raft have lost it: one that gossip has lost, but that answers its
 // leader, still counts for the quorum.
-func (s *Server) watch(now time.Duration, h ServerHealth) *watched {
-	w := s.duties.watched[h.ID]
-	if w == nil {
-		w = &watched{healthy: h.Healthy, since: now}
-		s.duties.watched[h.ID] = w
+func (s *Server) recordHealth(now time.Duration, h ServerHealth) *healthRecord {
+	rec := s.duties.healthRecords[h.ID]
+	if rec == nil {
+		rec = &healthRecord{healthy: h.Healthy, since: now}
+		s.duties.healthRecords[h.ID] = rec
 	}
-	if w.healthy != h.Healthy {
-		w.healthy, w.since = h.Healthy, now
+	if rec.healthy != h.Healthy {
+		rec.healthy, rec.since = h.Healthy, now
 	}
 	// Gossip forgets a member whose name passes to another. But a member that is
 	// unknown because this server has just started is not dead.
-	lost := h.Gossip == "failed" || h.Gossip == "none" && (w.dead > 0 || now >= NewcomerGrace)
+	lost := h.Gossip == "failed" || h.Gossip == "none" && (rec.deadSince > 0 || now >= StartupGrace)
 	switch dead := lost && h.LastContact > s.electionTimeout(); {
 	case !dead:
-		w.dead = 0
-	case w.dead == 0:
-		w.dead = max(now, 1)
+		rec.deadSince = 0
+	case rec.deadSince == 0:
+		rec.deadSince = max(now, 1)
 	}
-	return w
+	return rec
 }
 
-// describe returns what gossip knows of a server.
-func (s *Server) describe(p raft.Peer) ServerHealth {
+// gossipHealth returns what gossip knows of a server.
+func (s *Server) gossipHealth(p raft.Peer) ServerHealth {
 	h := ServerHealth{ID: p.ID, Address: p.Addr, Gossip: "none"}
 	m, ok := s.memberOf(p.ID)
 	if !ok {
@@ -208,9 +208,9 @@ func DecodeHealth(b []byte) (Health, error) {
 		if r.Err() != nil {
 			break
 		}
-		text := func() string { return r.String(maxHealthText) }
+		readString := func() string { return r.String(maxHealthText) }
 		h.Servers = append(h.Servers, ServerHealth{
-			ID: raft.NodeID(text()), Name: text(), Address: text(), Gossip: text(), Version: text(),
+			ID: raft.NodeID(readString()), Name: readString(), Address: readString(), Gossip: readString(), Version: readString(),
 			Leader: r.Bool(), Voter: r.Bool(), Healthy: r.Bool(),
 			StableFor: time.Duration(r.Uvarint()), LastContact: time.Duration(r.Uvarint()),
 			LastTerm: raft.Term(r.Uvarint()), LastIndex: raft.Index(r.Uvarint()),

@@ -12,82 +12,82 @@ import (
 	"praetor/raft"
 )
 
-// keys asks n for a change of the keys and waits for what it came to.
-func (g *group) keys(n *node, c kv.Command) Answer {
+// requestKV asks n for a change of the keys and waits for what it came to.
+func (g *testGroup) requestKV(n *node, c kv.Command) Response {
 	g.t.Helper()
-	return g.ask(n, state.KVCommand(c))
+	return g.request(n, state.KVCommand(c))
 }
 
 // send asks n to carry out a command, without waiting.
-func (g *group) send(n *node, cmd []byte) RequestID {
+func (g *testGroup) send(n *node, cmd []byte) RequestID {
 	g.nextID++
 	n.Submit(g.now, g.nextID, cmd)
 	g.drain()
 	return g.nextID
 }
 
-// session creates one, on the first server unless x says otherwise.
-func (g *group) session(n *node, x kv.Session) {
+// createSession creates one, on the first server unless x says otherwise.
+func (g *testGroup) createSession(n *node, sess kv.Session) {
 	g.t.Helper()
-	if x.Node == "" {
-		x.Node = "n1"
+	if sess.Node == "" {
+		sess.Node = "n1"
 	}
-	if x.Behavior == "" {
-		x.Behavior = kv.BehaviorRelease
+	if sess.Behavior == "" {
+		sess.Behavior = kv.BehaviorRelease
 	}
-	g.until(x.Node+" is in the catalog", 10*time.Second, func() bool {
-		node, _ := g.leader().View().Catalog.Node(x.Node, nil)
+	g.waitUntil(sess.Node+" is in the catalog", 10*time.Second, func() bool {
+		node, _ := g.leader().View().Catalog.Node(sess.Node, nil)
 		return node != nil
 	})
-	if a := g.keys(n, kv.Command{Op: kv.OpSessionCreate, Create: &x}); a.Err != nil || !a.Result.OK {
-		g.t.Fatalf("create session %s: %+v", x.ID, a)
+	if resp := g.requestKV(n, kv.Command{Op: kv.OpSessionCreate, Create: &sess}); resp.Err != nil || !resp.Result.OK {
+		g.t.Fatalf("create session %s: %+v", sess.ID, resp)
 	}
 }
 
-// lives reports whether the leader has a session.
-func (g *group) lives(id string) bool {
-	x, _ := g.leader().View().KV.Session(id, nil)
-	return x != nil
+// sessionExists reports whether the leader has a session.
+func (g *testGroup) sessionExists(id string) bool {
+	sess, _ := g.leader().View().KV.Session(id, nil)
+	return sess != nil
 }
 
 // renew renews a session at n.
-func (g *group) renew(n *node, id string) bool {
+func (g *testGroup) renew(n *node, id string) bool {
 	g.t.Helper()
-	a := g.ask(n, RenewCommand(id))
-	if a.Err != nil || a.Result.Err != "" {
-		g.t.Fatalf("renew %s: %+v", id, a)
+	resp := g.request(n, RenewCommand(id))
+	if resp.Err != nil || resp.Result.Err != "" {
+		g.t.Fatalf("renew %s: %+v", id, resp)
 	}
-	if a.Result.OK {
-		if x, err := kv.DecodeSession(a.Result.Data); err != nil || x.ID != id {
-			g.t.Fatalf("renew %s answers with %+v, %v", id, x, err)
+	if resp.Result.OK {
+		if sess, err := kv.DecodeSession(resp.Result.Data); err != nil || sess.ID != id {
+			g.t.Fatalf("renew %s answers with %+v, %v", id, sess, err)
 		}
 	}
-	return a.Result.OK
+	return resp.Result.OK
 }
 
 // acquire tries to take a lock.
-func (g *group) acquire(n *node, key, session string) bool {
+func (g *testGroup) acquire(n *node, key, session string) bool {
 	g.t.Helper()
-	a := g.keys(n, kv.Command{Op: kv.OpAcquire, Key: key, Value: []byte(session), Session: session})
-	if a.Err != nil || a.Result.Err != "" {
-		g.t.Fatalf("acquire %s for %s: %+v", key, session, a)
+	resp := g.requestKV(n, kv.Command{Op: kv.OpAcquire, Key: key, Value: []byte(session), Session: session})
+	if resp.Err != nil || resp.Result.Err != "" {
+		g.t.Fatalf("acquire %s for %s: %+v", key, session, resp)
 	}
-	return a.Result.OK
+	return resp.Result.OK
 }
 
 const sessionTTL = 10 * time.Second
 
-func TestSessionEndsBetweenItsTTLAndTwiceThat(t *testing.T) {
+func TestSessionExpiresBetweenOneAndTwoTTLs(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
-	g.session(g.leader(), kv.Session{ID: "s", TTL: sessionTTL})
+	g.createSession(g.leader(), kv.Session{ID: "s", TTL: sessionTTL})
 	for range 5 { // by a follower: it is the leader who renews
-		g.step(9 * time.Second)
+		g.advance(9 * time.Second)
 		if !g.renew(g.follower(), "s") {
 			t.Fatal("it has ended though it was renewed")
 		}
 	}
 	renewed := g.now
-	g.until("it has ended", 2*sessionTTL, func() bool { return !g.lives("s") })
+	g.waitUntil("it has ended", 2*sessionTTL, func() bool { return !g.sessionExists("s") })
 	if lived := g.now - renewed; lived < sessionTTL || lived > 2*sessionTTL {
 		t.Errorf("it lived for %v after it was renewed", lived)
 	}
@@ -96,23 +96,23 @@ func TestSessionEndsBetweenItsTTLAndTwiceThat(t *testing.T) {
 	}
 }
 
-func TestSessionWithoutTTLIsRenewedAllTheSame(t *testing.T) {
+func TestSessionWithoutTTLCanBeRenewed(t *testing.T) {
 	g := newGroup(t, 1, expecting(1))
-	g.session(g.leader(), kv.Session{ID: "s"})
-	g.step(time.Minute)
+	g.createSession(g.leader(), kv.Session{ID: "s"})
+	g.advance(time.Minute)
 	if !g.renew(g.leader(), "s") {
 		t.Error("it has ended")
 	}
 }
 
-func TestNewLeaderBeginsEveryTTLAnew(t *testing.T) {
+func TestNewLeaderRestartsTTLs(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
-	g.session(g.leader(), kv.Session{ID: "s", Node: "n2", TTL: sessionTTL})
-	g.step(14 * time.Second)
+	g.createSession(g.leader(), kv.Session{ID: "s", Node: "n2", TTL: sessionTTL})
+	g.advance(14 * time.Second)
 	g.leader().up = false
 	l := g.leader()
 	elected := g.now
-	g.until("it has ended", 2*sessionTTL, func() bool { return !g.lives("s") })
+	g.waitUntil("it has ended", 2*sessionTTL, func() bool { return !g.sessionExists("s") })
 	if lived := g.now - elected; lived < sessionTTL {
 		t.Errorf("%s ended it %v after it was elected", l.cfg.Name, lived)
 	}
@@ -121,30 +121,30 @@ func TestNewLeaderBeginsEveryTTLAnew(t *testing.T) {
 func TestDeposedLeaderRenewsNothing(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	old := g.leader()
-	g.session(old, kv.Session{ID: "s", Node: "n2", TTL: sessionTTL})
+	g.createSession(old, kv.Session{ID: "s", Node: "n2", TTL: sessionTTL})
 	if !g.renew(old, "s") {
 		t.Fatal("the leader does not renew it")
 	}
-	old.cut = true
+	old.partitioned = true
 	id := g.send(old, RenewCommand("s"))
 	if old.raft.LeaseUntil() <= g.now {
 		t.Fatal("it knows that it may be no leader any more")
 	}
 	g.leader()
-	if a := g.wait(id); a.Err == nil {
-		t.Errorf("with nothing but a lease it answers %+v", a)
+	if resp := g.wait(id); resp.Err == nil {
+		t.Errorf("with nothing but a lease it answers %+v", resp)
 	}
 }
 
 // To be renewed is to live for a TTL. Once the end is in the log, nobody can
 // promise that.
-func TestSessionWhoseEndIsInTheLogIsNotRenewed(t *testing.T) {
+func TestSessionIsNotRenewedOnceExpiryIsProposed(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	g.session(l, kv.Session{ID: "s", TTL: sessionTTL})
-	for !l.duties.timers.ttls["s"].ending {
-		g.frozen = l.duties.timers.deadline()-g.now <= 20*time.Millisecond // the end is proposed while no message passes
-		g.step(10 * time.Millisecond)
+	g.createSession(l, kv.Session{ID: "s", TTL: sessionTTL})
+	for !l.duties.timers.ttls["s"].expiring {
+		g.holdMessages = l.duties.timers.deadline()-g.now <= 20*time.Millisecond // the end is proposed while no message passes
+		g.advance(10 * time.Millisecond)
 	}
 	id := g.send(l, RenewCommand("s"))
 	for range 2 { // its round of heartbeats passes, and the answers
@@ -159,18 +159,18 @@ func TestSessionWhoseEndIsInTheLogIsNotRenewed(t *testing.T) {
 		}
 		g.drain()
 	}
-	if l.barriers.modes[renewing].current != nil || !g.lives("s") {
+	if l.barriers.modes[renewalMode].current != nil || !g.sessionExists("s") {
 		t.Fatal("the test has missed its moment")
 	}
-	if len(g.answers[id]) > 0 {
-		t.Fatalf("the renewal is answered: %+v", g.answers[id])
+	if len(g.responses[id]) > 0 {
+		t.Fatalf("the renewal is answered: %+v", g.responses[id])
 	}
-	g.frozen = false
+	g.holdMessages = false
 	for _, h := range g.held {
 		g.deliver(h.from, h.m)
 	}
-	if a := g.wait(id); a.Err != nil || a.Result.OK {
-		t.Errorf("the renewal is answered: %+v", a)
+	if resp := g.wait(id); resp.Err != nil || resp.Result.OK {
+		t.Errorf("the renewal is answered: %+v", resp)
 	}
 }
 
@@ -185,28 +185,28 @@ func isHeartbeat(m PeerMessage) bool {
 	return false
 }
 
-func TestSessionsEndInTheEntryThatTakesWhatTheyDependOn(t *testing.T) {
+func TestSessionEndsInTheSameEntryThatFailsItsCheck(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	failed := g.follower()
-	g.session(l, kv.Session{ID: "s", Node: failed.cfg.Name, NodeChecks: []string{catalog.SerfHealth}, LockDelay: 15 * time.Second})
-	g.session(l, kv.Session{ID: "other", Node: l.cfg.Name, NodeChecks: []string{catalog.SerfHealth}})
+	g.createSession(l, kv.Session{ID: "s", Node: failed.cfg.Name, NodeChecks: []string{catalog.SerfHealth}, LockDelay: 15 * time.Second})
+	g.createSession(l, kv.Session{ID: "other", Node: l.cfg.Name, NodeChecks: []string{catalog.SerfHealth}})
 	if !g.acquire(l, "a", "s") {
 		t.Fatal("the lock is not free")
 	}
 	failed.up = false
-	g.until("it has ended", 30*time.Second, func() bool { return !g.lives("s") })
+	g.waitUntil("it has ended", 30*time.Second, func() bool { return !g.sessionExists("s") })
 	v := l.View()
-	_, ended := v.KV.Session("s", nil)
-	var critical uint64
+	_, endedIndex := v.KV.Session("s", nil)
+	var criticalIndex uint64
 	checks, _ := v.Catalog.NodeChecks(failed.cfg.Name, nil)
 	for _, c := range checks {
-		critical = c.ModifyIndex
+		criticalIndex = c.ModifyIndex
 	}
-	if e, _ := v.KV.Get("a", nil); ended != critical || e.ModifyIndex != critical || e.Session != "" {
-		t.Errorf("the node is critical since %d, its session ended at %d, its lock is %+v", critical, ended, e)
+	if e, _ := v.KV.Get("a", nil); endedIndex != criticalIndex || e.ModifyIndex != criticalIndex || e.Session != "" {
+		t.Errorf("the node is critical since %d, its session ended at %d, its lock is %+v", criticalIndex, endedIndex, e)
 	}
-	if g.acquire(l, "a", "other") || !g.lives("other") {
+	if g.acquire(l, "a", "other") || !g.sessionExists("other") {
 		t.Error("the key is not held back, or another's session has ended")
 	}
 }
@@ -217,67 +217,67 @@ func TestSessionDependsOnItsNodeAndChecks(t *testing.T) {
 	register := func(checks ...catalog.Check) {
 		t.Helper()
 		r := catalog.Registration{Node: catalog.Node{Node: "web1", Address: "10.1.0.1"}, Checks: checks, Service: &catalog.Service{Service: "web"}}
-		if a := g.ask(l, state.RegisterCommand(r)); a.Err != nil || a.Result.Err != "" {
-			t.Fatalf("register: %+v", a)
+		if resp := g.request(l, state.RegisterCommand(r)); resp.Err != nil || resp.Result.Err != "" {
+			t.Fatalf("register: %+v", resp)
 		}
 	}
 	disk := func(status string) catalog.Check { return catalog.Check{CheckID: "disk", Name: "disk", Status: status} }
 	http := catalog.Check{CheckID: "http", Name: "http", Status: catalog.Warning, ServiceID: "web"}
 	for _, tc := range []struct {
-		name string
-		end  func()
+		name       string
+		invalidate func()
 	}{
 		{"a check is critical", func() { register(disk(catalog.Critical)) }},
-		{"a check is gone", func() { g.ask(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", CheckID: "disk"})) }},
-		{"a service is gone with its check", func() { g.ask(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", ServiceID: "web"})) }},
+		{"a check is gone", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", CheckID: "disk"})) }},
+		{"a service is gone with its check", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1", ServiceID: "web"})) }},
 		{"a transaction takes a check", func() {
 			row := catalog.Registration{Node: catalog.Node{Node: "web1"}, Checks: []catalog.Check{{CheckID: "disk"}}}
 			missing := state.Operation{Verb: state.VerbGet, Entry: &kv.Entry{Key: "missing"}}
-			g.ask(l, state.TxnCommand([]state.Operation{{Verb: state.VerbDelete, Row: &row}, missing}))
-			if !g.lives("s") {
+			g.request(l, state.TxnCommand([]state.Operation{{Verb: state.VerbDelete, Row: &row}, missing}))
+			if !g.sessionExists("s") {
 				t.Error("a transaction that failed has ended it")
 			}
-			g.ask(l, state.TxnCommand([]state.Operation{{Verb: state.VerbDelete, Row: &row}}))
+			g.request(l, state.TxnCommand([]state.Operation{{Verb: state.VerbDelete, Row: &row}}))
 		}},
-		{"the node is gone", func() { g.ask(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1"})) }},
+		{"the node is gone", func() { g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1"})) }},
 	} {
 		register(disk(catalog.Passing), http)
-		g.session(l, kv.Session{ID: "s", Node: "WEB1", NodeChecks: []string{"disk"}, ServiceChecks: []kv.ServiceCheck{{ID: "http"}}})
-		if x, _ := l.View().KV.Session("s", nil); x.Node != "web1" {
-			t.Errorf("its node is %q, registered was web1", x.Node)
+		g.createSession(l, kv.Session{ID: "s", Node: "WEB1", NodeChecks: []string{"disk"}, ServiceChecks: []kv.ServiceCheck{{ID: "http"}}})
+		if sess, _ := l.View().KV.Session("s", nil); sess.Node != "web1" {
+			t.Errorf("its node is %q, registered was web1", sess.Node)
 		}
 		register(disk(catalog.Warning), http)
-		if !g.lives("s") {
+		if !g.sessionExists("s") {
 			t.Errorf("%s: a warning has ended it", tc.name)
 		}
-		if tc.end(); g.lives("s") {
+		if tc.invalidate(); g.sessionExists("s") {
 			t.Errorf("%s: it lives", tc.name)
 		}
 	}
 	register()
-	g.session(l, kv.Session{ID: "s", Node: "web1"})
-	if g.ask(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1"})); g.lives("s") {
+	g.createSession(l, kv.Session{ID: "s", Node: "web1"})
+	if g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "web1"})); g.sessionExists("s") {
 		t.Error("a session without checks has outlived its node")
 	}
 }
 
-func TestSessionIsRefusedIfItsNodeOrChecksAreNotWell(t *testing.T) {
+func TestSessionWithMissingOrCriticalDependencyIsRejected(t *testing.T) {
 	g := newGroup(t, 1, expecting(1))
 	l := g.leader()
-	g.ask(l, state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "web1", Address: "10.1.0.1"},
+	g.request(l, state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "web1", Address: "10.1.0.1"},
 		Checks: []catalog.Check{{CheckID: "disk", Name: "disk", Status: catalog.Critical}}}))
 	for _, tc := range []struct {
-		x    kv.Session
-		want string
+		session kv.Session
+		want    string
 	}{
 		{kv.Session{Node: "nowhere"}, "Missing node registration"},
 		{kv.Session{Node: "web1", NodeChecks: []string{"serfHealth"}}, "Missing check 'serfHealth' registration"},
 		{kv.Session{Node: "web1", ServiceChecks: []kv.ServiceCheck{{ID: "disk"}}}, "Check 'disk' is in critical state"},
 		{kv.Session{Node: "web1", LockDelay: time.Hour}, "at most 1m0s is possible"},
 	} {
-		tc.x.ID, tc.x.Behavior = "s", kv.BehaviorRelease
-		if a := g.keys(l, kv.Command{Op: kv.OpSessionCreate, Create: &tc.x}); !strings.Contains(a.Result.Err, tc.want) {
-			t.Errorf("%+v: %+v, want %q", tc.x, a, tc.want)
+		tc.session.ID, tc.session.Behavior = "s", kv.BehaviorRelease
+		if resp := g.requestKV(l, kv.Command{Op: kv.OpSessionCreate, Create: &tc.session}); !strings.Contains(resp.Result.Err, tc.want) {
+			t.Errorf("%+v: %+v, want %q", tc.session, resp, tc.want)
 		}
 	}
 }
@@ -287,28 +287,28 @@ func TestLockDelayIsNotShorterUnderANewLeader(t *testing.T) {
 	const delay = 10 * time.Second
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	g.session(l, kv.Session{ID: "s1", LockDelay: delay})
-	g.session(l, kv.Session{ID: "s2", Node: "n2"})
+	g.createSession(l, kv.Session{ID: "s1", LockDelay: delay})
+	g.createSession(l, kv.Session{ID: "s2", Node: "n2"})
 	g.acquire(l, "a", "s1")
-	g.keys(l, kv.Command{Op: kv.OpSessionDestroy, Session: "s1"})
-	began := g.now
-	g.step(8 * time.Second)
+	g.requestKV(l, kv.Command{Op: kv.OpSessionDestroy, Session: "s1"})
+	start := g.now
+	g.advance(8 * time.Second)
 	l.up = false
 	g.leader() // waits until there is one
 	elected := g.now
-	g.until("the key is held back no longer", 2*delay, func() bool { return g.acquire(g.follower(), "a", "s2") })
-	if g.now-began < delay || g.now-elected > delay+time.Second {
-		t.Errorf("it was held back for %v, and %v under the new leader", g.now-began, g.now-elected)
+	g.waitUntil("the key is held back no longer", 2*delay, func() bool { return g.acquire(g.follower(), "a", "s2") })
+	if g.now-start < delay || g.now-elected > delay+time.Second {
+		t.Errorf("it was held back for %v, and %v under the new leader", g.now-start, g.now-elected)
 	}
 }
 
-func TestTimersRunOnAfterARestartFromASnapshot(t *testing.T) {
+func TestTimersResumeAfterRestartFromSnapshot(t *testing.T) {
 	g := newGroup(t, 1, expecting(1))
 	n := g.leader()
-	g.session(n, kv.Session{ID: "s1", LockDelay: 5 * time.Second, TTL: sessionTTL})
-	g.session(n, kv.Session{ID: "s2", TTL: sessionTTL})
+	g.createSession(n, kv.Session{ID: "s1", LockDelay: 5 * time.Second, TTL: sessionTTL})
+	g.createSession(n, kv.Session{ID: "s2", TTL: sessionTTL})
 	g.acquire(n, "a", "s1")
-	g.keys(n, kv.Command{Op: kv.OpSessionDestroy, Session: "s1"})
+	g.requestKV(n, kv.Command{Op: kv.OpSessionDestroy, Session: "s1"})
 	meta, err := n.raft.SnapshotMeta(n.raft.Committed())
 	if err != nil {
 		t.Fatal(err)
@@ -318,29 +318,29 @@ func TestTimersRunOnAfterARestartFromASnapshot(t *testing.T) {
 	n.up = false
 	n = g.start(0, expecting(1), d)
 	g.leader()
-	began := g.now
+	start := g.now
 	if g.acquire(n, "a", "s2") {
 		t.Error("the key is not held back")
 	}
-	g.until("the key is held back no longer", sessionTTL, func() bool { return g.acquire(n, "a", "s2") })
-	if g.now-began < 5*time.Second {
-		t.Errorf("it was held back for %v more", g.now-began)
+	g.waitUntil("the key is held back no longer", sessionTTL, func() bool { return g.acquire(n, "a", "s2") })
+	if g.now-start < 5*time.Second {
+		t.Errorf("it was held back for %v more", g.now-start)
 	}
-	g.until("s2 has ended", 2*sessionTTL, func() bool { return !g.lives("s2") })
+	g.waitUntil("s2 has ended", 2*sessionTTL, func() bool { return !g.sessionExists("s2") })
 }
 
-func TestManySessionsEndAtOnce(t *testing.T) {
+func TestManySessionsExpireTogether(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
-	const many = 3*maxEnds + 1
-	for i := range many {
-		g.session(l, kv.Session{ID: fmt.Sprint("s", i), Node: "n2", TTL: sessionTTL})
+	const numSessions = 3*maxExpiryBatch + 1
+	for i := range numSessions {
+		g.createSession(l, kv.Session{ID: fmt.Sprint("s", i), Node: "n2", TTL: sessionTTL})
 	}
 	l.up = false // all begin anew at the same time
 	l = g.leader()
-	g.until("all have ended", 2*sessionTTL, func() bool { return !l.View().KV.HasSessions() })
-	if ts := &l.duties.timers; len(ts.heap)+len(ts.ttls)+len(ts.ending) > 0 {
-		t.Errorf("the leader still has %d timers, %d TTLs, %d ends", len(ts.heap), len(ts.ttls), len(ts.ending))
+	g.waitUntil("all have ended", 2*sessionTTL, func() bool { return !l.View().KV.HasSessions() })
+	if ts := &l.duties.timers; len(ts.heap)+len(ts.ttls)+len(ts.expiring) > 0 {
+		t.Errorf("the leader still has %d timers, %d TTLs, %d ends", len(ts.heap), len(ts.ttls), len(ts.expiring))
 	}
 }
 
@@ -349,15 +349,15 @@ func TestQueriesEndWithTheirSession(t *testing.T) {
 	l := g.leader()
 	query := func(op catalog.Op, id, session string) state.Result {
 		q := &catalog.Query{ID: id, Name: id, Session: session, Service: catalog.ServiceQuery{Service: "web"}}
-		return g.ask(l, state.CatalogCommand(catalog.Command{Op: op, Query: q})).Result
+		return g.request(l, state.CatalogCommand(catalog.Command{Op: op, Query: q})).Result
 	}
-	lives := func(id string) bool {
+	exists := func(id string) bool {
 		q, _ := l.View().Catalog.Query(id, nil)
 		return q != nil
 	}
-	g.ask(l, state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "outside", Address: "10.0.0.9"}}))
-	g.session(l, kv.Session{ID: "s"})
-	g.session(l, kv.Session{ID: "other", Node: "outside"})
+	g.request(l, state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "outside", Address: "10.0.0.9"}}))
+	g.createSession(l, kv.Session{ID: "s"})
+	g.createSession(l, kv.Session{ID: "other", Node: "outside"})
 	for id, session := range map[string]string{"bound": "s", "kept": "other", "free": "", "moved": "s"} {
 		if r := query(catalog.OpCreateQuery, id, session); !r.OK {
 			t.Fatalf("create %s: %+v", id, r)
@@ -369,12 +369,12 @@ func TestQueriesEndWithTheirSession(t *testing.T) {
 	if r := query(catalog.OpUpdateQuery, "moved", "other"); !r.OK {
 		t.Fatalf("update: %+v", r)
 	}
-	destroyed := g.keys(l, kv.Command{Op: kv.OpSessionDestroy, Session: "s"})
-	if lives("bound") || !lives("kept") || !lives("free") || !lives("moved") {
-		t.Errorf("%+v: bound %v, kept %v, free %v, moved %v", destroyed, lives("bound"), lives("kept"), lives("free"), lives("moved"))
+	destroyed := g.requestKV(l, kv.Command{Op: kv.OpSessionDestroy, Session: "s"})
+	if exists("bound") || !exists("kept") || !exists("free") || !exists("moved") {
+		t.Errorf("%+v: bound %v, kept %v, free %v, moved %v", destroyed, exists("bound"), exists("kept"), exists("free"), exists("moved"))
 	}
-	g.ask(l, state.DeregisterCommand(catalog.Deregistration{Node: "outside"}))
-	if lives("kept") || lives("moved") || !lives("free") {
-		t.Errorf("the node of the session is gone: kept %v, moved %v, free %v", lives("kept"), lives("moved"), lives("free"))
+	g.request(l, state.DeregisterCommand(catalog.Deregistration{Node: "outside"}))
+	if exists("kept") || exists("moved") || !exists("free") {
+		t.Errorf("the node of the session is gone: kept %v, moved %v, free %v", exists("kept"), exists("moved"), exists("free"))
 	}
 }

@@ -26,27 +26,27 @@ type snapshots struct {
 	writing bool          // a SnapshotTask is under way
 	retryAt time.Duration // after one has failed
 
-	at   time.Duration // when to take the next, drawn once there are enough entries; 0: not yet
-	most int           // bytes to wait for, drawn once there are nearly enough; 0: not yet
+	nextAt        time.Duration // when to take the next, drawn once there are enough entries; 0: not yet
+	byteThreshold int           // bytes to wait for, drawn once there are nearly enough; 0: not yet
 }
 
-// retrySnapshotAfter is the time until the next attempt after a snapshot could
+// snapshotRetryInterval is the time until the next attempt after a snapshot could
 // not be written.
-const retrySnapshotAfter = 10 * time.Second
+const snapshotRetryInterval = 10 * time.Second
 
 // snapshotDue reports whether enough has been applied since the last snapshot.
 func (s *Server) snapshotDue(now time.Duration) bool {
 	sn, c := &s.snapshots, &s.cfg
-	if sn.at == 0 && s.machine.View.Index >= sn.last+c.SnapshotEntries {
-		sn.at = max(now, 1)
+	if sn.nextAt == 0 && s.machine.View.Index >= sn.last+c.SnapshotEntries {
+		sn.nextAt = max(now, 1)
 		if c.SnapshotInterval > 0 {
-			sn.at += c.SnapshotInterval/2 + time.Duration(c.Rand.Int64N(int64(c.SnapshotInterval)))
+			sn.nextAt += c.SnapshotInterval/2 + time.Duration(c.Rand.Int64N(int64(c.SnapshotInterval)))
 		}
 	}
-	if least := c.SnapshotBytes / 4 * 3; sn.most == 0 && sn.bytes >= least {
-		sn.most = least + c.Rand.IntN(c.SnapshotBytes-least+1)
+	if minBytes := c.SnapshotBytes / 4 * 3; sn.byteThreshold == 0 && sn.bytes >= minBytes {
+		sn.byteThreshold = minBytes + c.Rand.IntN(c.SnapshotBytes-minBytes+1)
 	}
-	return sn.at > 0 && now >= sn.at || sn.most > 0 && sn.bytes >= sn.most
+	return sn.nextAt > 0 && now >= sn.nextAt || sn.byteThreshold > 0 && sn.bytes >= sn.byteThreshold
 }
 
 // maybeSnapshot asks for a snapshot if one is due and can be taken.
@@ -60,7 +60,7 @@ func (s *Server) maybeSnapshot(now time.Duration) {
 	if err != nil {
 		return // the entry is not durable here yet: try again after the next fsync
 	}
-	sn.writing, sn.bytes, sn.at, sn.most = true, 0, 0, 0
+	sn.writing, sn.bytes, sn.nextAt, sn.byteThreshold = true, 0, 0, 0
 	s.out.Snapshot = &SnapshotTask{Meta: meta, View: s.machine.View}
 }
 
@@ -71,8 +71,8 @@ func (s *Server) SnapshotSaved(now time.Duration, meta raft.SnapshotMeta, err er
 	sn := &s.snapshots
 	sn.writing = false
 	if err != nil {
-		s.trace(now, "snapshot: at %d failed, another attempt in %v: %v", meta.Index, retrySnapshotAfter, err)
-		sn.retryAt = now + retrySnapshotAfter
+		s.trace(now, "snapshot: at %d failed, another attempt in %v: %v", meta.Index, snapshotRetryInterval, err)
+		sn.retryAt = now + snapshotRetryInterval
 		return s.raft.FirstIndex()
 	}
 	sn.last = uint64(meta.Index)

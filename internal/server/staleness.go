@@ -30,26 +30,26 @@ const UnknownAge time.Duration = math.MaxInt64
 //	 3 s                              1000     1 s
 //	 4 s   heartbeat, commit 1000     1000     4 s
 type contact struct {
-	at      atomic.Int64 // nanoseconds, or never
-	resumed atomic.Bool  // at is diskAt
-	open    bool         // at was not never at the last openGate
+	currentAt atomic.Int64 // nanoseconds, or never
+	resumed   atomic.Bool  // at is diskCurrentAt
+	ageKnown  bool         // at was not never at the last openGate
 
 	// The message whose commit index is awaited. It is not replaced by newer ones:
 	// under constant writes the newest is always ahead of what is applied.
-	told   time.Duration
-	commit raft.Index // 0: none
-	term   raft.Term
+	receivedAt time.Duration
+	commit     raft.Index // 0: none
+	term       raft.Term
 
 	// The state on disk; see resume.
-	resumeAt time.Duration // it is not served before this time; 0 once that has passed
-	onDisk   raft.Index    // its last entry; 0 if it cannot be served
-	diskAt   time.Duration // when it was current, which is before the start
+	resumeAt      time.Duration // it is not served before this time; 0 once that has passed
+	diskIndex     raft.Index    // its last entry; 0 if it cannot be served
+	diskCurrentAt time.Duration // when it was current, which is before the start
 }
 
 const never = math.MinInt64
 
-// heard takes in a message of the leader of that term.
-func (c *contact) heard(now time.Duration, term raft.Term, m raft.Body) {
+// observe takes in a message of the leader of that term.
+func (c *contact) observe(now time.Duration, term raft.Term, m raft.Body) {
 	var commit raft.Index
 	switch m := m.(type) {
 	case raft.AppendRequest:
@@ -58,21 +58,21 @@ func (c *contact) heard(now time.Duration, term raft.Term, m raft.Body) {
 		commit = m.Commit
 	}
 	if commit > 0 && (c.commit == 0 || c.term != term) {
-		c.told, c.commit, c.term = now, commit, term
+		c.receivedAt, c.commit, c.term = now, commit, term
 	}
 }
 
-// applied records how far the View is.
-func (c *contact) applied(v *state.View) {
+// advance records how far the View is.
+func (c *contact) advance(v *state.View) {
 	if c.commit > 0 && v.Index >= uint64(c.commit) && v.Term >= uint64(c.term) {
-		c.at.Store(int64(c.told))
+		c.currentAt.Store(int64(c.receivedAt))
 		c.commit = 0
 	}
 }
 
 // age returns the time since the View was current.
 func (c *contact) age(now time.Duration) time.Duration {
-	at := c.at.Load()
+	at := c.currentAt.Load()
 	if at == never {
 		return UnknownAge
 	}
@@ -107,9 +107,9 @@ func (s *Server) resume(now time.Duration, stored raft.Stored) {
 	if m.Cluster != stored.Hard.Cluster || m.Index == 0 || !s.raft.RestoreCommit(m.Position) {
 		return
 	}
-	unproven := slices.ContainsFunc(stored.Entries, func(e raft.Entry) bool { return e.Index > m.Index && e.Kind == raft.EntryCommand })
-	if !unproven && m.Age >= 0 && m.Index >= stored.Snapshot.Index && !stored.Hard.Newcomer() {
-		s.contact.onDisk, s.contact.diskAt, s.contact.resumeAt = m.Index, now-m.Age, now+s.leaderWait()
+	hasLaterCommands := slices.ContainsFunc(stored.Entries, func(e raft.Entry) bool { return e.Index > m.Index && e.Kind == raft.EntryCommand })
+	if !hasLaterCommands && m.Age >= 0 && m.Index >= stored.Snapshot.Index && !stored.Hard.Newcomer() {
+		s.contact.diskIndex, s.contact.diskCurrentAt, s.contact.resumeAt = m.Index, now-m.Age, now+s.leaderWait()
 	}
 }
 
@@ -117,26 +117,26 @@ func (s *Server) resume(now time.Duration, stored raft.Stored) {
 // It may be called from any goroutine.
 func (s *Server) Resumed() bool { return s.contact.resumed.Load() }
 
-// openGate decides whether the View's age is known, which every read requires.
-func (s *Server) openGate(now time.Duration) {
+// updateViewAge decides whether the View's age is known, which every read requires.
+func (s *Server) updateViewAge(now time.Duration) {
 	c := &s.contact
 	if now >= c.resumeAt {
 		c.resumeAt = 0
 	}
 	switch {
 	case s.missedRecovery():
-		c.at.Store(never)
-	case c.at.Load() != never:
-		c.onDisk = 0
-		c.resumed.CompareAndSwap(true, c.at.Load() == int64(c.diskAt))
-	case c.onDisk > 0 && c.resumeAt == 0 && s.raft.Leader() == "" && s.machine.View.Index >= uint64(c.onDisk):
+		c.currentAt.Store(never)
+	case c.currentAt.Load() != never:
+		c.diskIndex = 0
+		c.resumed.CompareAndSwap(true, c.currentAt.Load() == int64(c.diskCurrentAt))
+	case c.diskIndex > 0 && c.resumeAt == 0 && s.raft.Leader() == "" && s.machine.View.Index >= uint64(c.diskIndex):
 		c.resumed.Store(true)
-		c.at.Store(int64(c.diskAt))
-		s.trace(now, "start: has no leader, and serves stale reads from its disk, up to index %d", c.onDisk)
+		c.currentAt.Store(int64(c.diskCurrentAt))
+		s.trace(now, "start: has no leader, and serves stale reads from its disk, up to index %d", c.diskIndex)
 	}
-	open := c.at.Load() != never
-	if open && !c.open {
+	known := c.currentAt.Load() != never
+	if known && !c.ageKnown {
 		s.releaseStale()
 	}
-	c.open = open
+	c.ageKnown = known
 }

@@ -9,9 +9,9 @@ import (
 )
 
 // The worked example of the type's comment, and what else a message can be.
-func TestAViewIsAsOldAsTheMessageThatItHasCaughtUpWith(t *testing.T) {
+func TestViewAgeFollowsAppliedCommitIndex(t *testing.T) {
 	var c contact
-	c.at.Store(never)
+	c.currentAt.Store(never)
 	for _, step := range []struct {
 		now     time.Duration
 		term    raft.Term
@@ -35,9 +35,9 @@ func TestAViewIsAsOldAsTheMessageThatItHasCaughtUpWith(t *testing.T) {
 		{13, 6, raft.AppendRequest{Commit: 1030}, state.View{Index: 1030, Term: 6}, 0}, // a clock is never trusted to make it negative
 	} {
 		if step.message != nil {
-			c.heard(step.now, step.term, step.message)
+			c.observe(step.now, step.term, step.message)
 		}
-		c.applied(&step.view)
+		c.advance(&step.view)
 		if got := c.age(step.now); got != step.age {
 			t.Fatalf("at %v, after %v with %+v: age %v, want %v", int64(step.now), step.message, step.view, got, step.age)
 		}
@@ -46,38 +46,38 @@ func TestAViewIsAsOldAsTheMessageThatItHasCaughtUpWith(t *testing.T) {
 
 // A server that has started again does not know how old its data is, however
 // short ago it started; a leader without its quorum knows less with each moment.
-func TestAServerSaysHonestlyHowOldItsDataIs(t *testing.T) {
+func TestLastContactReportsDataAge(t *testing.T) {
 	g := newGroup(t, 3, expecting(3))
 	l := g.leader()
 	g.put(l, "a", "1")
-	g.step(time.Second)
+	g.advance(time.Second)
 	for _, n := range g.nodes {
 		if age := n.LastContact(g.now); age > 200*time.Millisecond || n == l && age != 0 {
 			t.Errorf("%s: age %v while all is well", n.cfg.Name, age)
 		}
 	}
-	l.cut = true
-	g.step(10 * time.Second)
+	l.partitioned = true
+	g.advance(10 * time.Second)
 	if age := l.LastContact(g.now); age < 9*time.Second || age > 11*time.Second {
 		t.Errorf("the leader that was cut off 10 s ago says %v", age)
 	}
-	l.cut = false
-	g.until("it has caught up", 5*time.Second, func() bool { return l.LastContact(g.now) < 200*time.Millisecond })
+	l.partitioned = false
+	g.waitUntil("it has caught up", 5*time.Second, func() bool { return l.LastContact(g.now) < 200*time.Millisecond })
 
 	f := g.follower()
 	f.up = false
 	g.put(g.leader(), "a", "2")
 	for i, n := range g.nodes {
 		if n == f {
-			again := g.start(i, nil, f.log)
-			again.cut = true
-			g.step(time.Second)
-			if age := again.LastContact(g.now); age != UnknownAge {
+			restarted := g.start(i, nil, f.log)
+			restarted.partitioned = true
+			g.advance(time.Second)
+			if age := restarted.LastContact(g.now); age != UnknownAge {
 				t.Errorf("a server that started alone a second ago says %v", age)
 			}
-			again.cut = false
-			g.until("it has caught up", 5*time.Second, func() bool { return again.LastContact(g.now) < 200*time.Millisecond })
-			if e, _ := again.View().KV.Get("a", nil); e == nil || string(e.Value) != "2" {
+			restarted.partitioned = false
+			g.waitUntil("it has caught up", 5*time.Second, func() bool { return restarted.LastContact(g.now) < 200*time.Millisecond })
+			if e, _ := restarted.View().KV.Get("a", nil); e == nil || string(e.Value) != "2" {
 				t.Errorf("it says that it is current and has %v", e)
 			}
 		}

@@ -51,8 +51,8 @@ type Status struct {
 	Level   state.Level
 	Last    raft.Index
 	Members []swim.Member
-	// Obstacle says what a recovery waits for, or that this server has missed one.
-	Obstacle string
+	// BlockedReason says what a recovery waits for, or that this server has missed one.
+	BlockedReason string
 }
 
 // Status returns what was true after the last event. It may be called from any
@@ -62,11 +62,11 @@ func (s *Server) Status() *Status { return s.status.Load() }
 // publishStatus updates the Status if something in it has changed.
 func (s *Server) publishStatus(now time.Duration) {
 	old := s.status.Load()
-	if old != nil && s.describedBy(old) {
+	if old != nil && s.matchesStatus(old) {
 		return
 	}
 	leader := s.raft.Leader()
-	n := &Status{
+	st := &Status{
 		Leading: s.isLeader(),
 		Leader:  leader,
 		Term:    s.raft.Term(),
@@ -78,42 +78,42 @@ func (s *Server) publishStatus(now time.Duration) {
 		ConfigIndex: s.raft.ConfigIndex(), // a truncation may change it alone
 		configTerm:  s.raft.ConfigTerm(),
 	}
-	if n.LeaderSince = now; old != nil && old.Leader == leader && old.Term == n.Term {
-		n.LeaderSince = old.LeaderSince
+	if st.LeaderSince = now; old != nil && old.Leader == leader && old.Term == st.Term {
+		st.LeaderSince = old.LeaderSince
 	}
-	n.Identity, n.Obstacle = s.identity(), s.obstacle()
-	configured := old != nil && old.ConfigIndex == n.ConfigIndex && old.configTerm == n.configTerm && n.ConfigIndex > 0
-	if configured {
-		n.Config = old.Config
+	st.Identity, st.BlockedReason = s.identity(), s.blockedReason()
+	sameConfig := old != nil && old.ConfigIndex == st.ConfigIndex && old.configTerm == st.configTerm && st.ConfigIndex > 0
+	if sameConfig {
+		st.Config = old.Config
 	} else {
-		n.Config = s.raft.Config()
+		st.Config = s.raft.Config()
 	}
-	met := old != nil && !s.membersChanged
-	if met {
-		n.Members = old.Members
+	sameMembers := old != nil && !s.membersChanged
+	if sameMembers {
+		st.Members = old.Members
 	} else {
-		n.Members = s.Pool.Members()
+		st.Members = s.Pool.Members()
 		s.membersChanged = false
 	}
-	if configured && met {
-		n.Level = max(old.Level, s.machine.View.Level)
+	if sameConfig && sameMembers {
+		st.Level = max(old.Level, s.machine.View.Level)
 	} else {
-		n.Level = s.level()
+		st.Level = s.level()
 	}
-	if configured && met && leader == old.Leader {
-		n.Address = old.Address
+	if sameConfig && sameMembers && leader == old.Leader {
+		st.Address = old.Address
 	} else if a := s.addrOf(leader); leader != "" && a.IsValid() {
-		n.Address = a.String()
+		st.Address = a.String()
 	}
-	s.status.Store(n)
+	s.status.Store(st)
 }
 
-// describedBy reports whether a Status is still true.
-func (s *Server) describedBy(st *Status) bool {
+// matchesStatus reports whether a Status is still true.
+func (s *Server) matchesStatus(st *Status) bool {
 	return st.Applied == s.machine.View.Index && st.Commit == s.raft.Committed() && st.Last == s.raft.LastIndex() &&
 		st.Term == s.raft.Term() && st.Role == s.raft.Role() && st.Leader == s.raft.Leader() &&
 		st.ConfigIndex == s.raft.ConfigIndex() && st.configTerm == s.raft.ConfigTerm() && !s.membersChanged &&
-		st.Obstacle == s.obstacle()
+		st.BlockedReason == s.blockedReason()
 }
 
 // Check returns an error that names a broken invariant of Raft, or nil. It reads the

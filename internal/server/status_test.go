@@ -11,7 +11,7 @@ import (
 
 // A server that has entered a term before it hears that term's leader may have a
 // configuration of an older leader replaced, at the same index.
-func TestStatusTellsTheConfigurationThatTookTheSamePlace(t *testing.T) {
+func TestStatusReportsConfigurationReplacedAtSameIndex(t *testing.T) {
 	gossip := swim.DefaultLAN()
 	gossip.Addr = netip.MustParseAddrPort("10.0.0.1:8301")
 	s, err := New(0, Config{ID: "a", Name: "a", Datacenter: "dc1", Gossip: gossip, Rand: rand.New(rand.NewPCG(1, 1))},
@@ -19,17 +19,17 @@ func TestStatusTellsTheConfigurationThatTookTheSamePlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	hear := func(from raft.NodeID, term raft.Term, b raft.Body) {
+	receive := func(from raft.NodeID, term raft.Term, b raft.Body) {
 		s.ReceivePeer(0, from, PeerBody{Raft: &raft.Message{From: from, To: "a", Cluster: 1, Term: term, Body: b}})
 		s.Effects(0)
 	}
-	members := func(term raft.Term, learner raft.NodeID) raft.AppendRequest {
+	appendConfig := func(term raft.Term, learner raft.NodeID) raft.AppendRequest {
 		c := raft.Configuration{Voters: []raft.Peer{{ID: "a"}, {ID: "b"}, {ID: "c"}}, Learners: []raft.Peer{{ID: learner}}}
 		return raft.AppendRequest{Entries: []raft.Entry{{Index: 1, Term: term, Kind: raft.EntryConfig, Data: raft.AppendConfiguration(nil, c)}}}
 	}
-	hear("b", 1, members(1, "d"))
-	hear("c", 2, raft.Heartbeat{})
-	hear("c", 2, members(2, "e"))
+	receive("b", 1, appendConfig(1, "d"))
+	receive("c", 2, raft.Heartbeat{})
+	receive("c", 2, appendConfig(2, "e"))
 	if c := s.Status().Config; !c.IsLearner("e") || c.IsLearner("d") {
 		t.Errorf("the log has learner e, the status tells %s", c)
 	}

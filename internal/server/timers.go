@@ -26,7 +26,7 @@ import (
 // depends on a clock, and the clock of a suspended machine may have stood
 // still. One outdated read does little harm, but a lock with two holders does.
 // So a renewal waits for a round of heartbeats, as a consistent read does, and
-// many renewals share one round (renewalPause). A leader that has proposed the
+// many renewals share one round (renewalRoundInterval). A leader that has proposed the
 // end of a session no longer renews it, because the entry may still be applied.
 //
 // A session ends one and a half TTLs after its last renewal. Consul promises a
@@ -34,32 +34,32 @@ import (
 // for the client's clock and a renewal that an election delays, and for the
 // entry that ends the session.
 type timers struct {
-	heap    timerHeap
-	ttls    map[string]*timer // session ID -> its timer
-	ending  []*timer          // their ends are in the log, in this order, and not applied yet
-	sweepAt int               // the length of the heap at which ended timers are removed
+	heap     timerHeap
+	ttls     map[string]*timer // session ID -> its timer
+	expiring []*timer          // their ends are in the log, in this order, and not applied yet
+	sweepAt  int               // the length of the heap at which ended timers are removed
 }
 
 // timer is a kv.Timer that this leader measures.
 type timer struct {
 	kv.Timer
-	due    time.Duration
-	at     int  // in the heap; -1: not in it
-	ending bool // its end is in the log
+	due       time.Duration
+	heapIndex int  // in the heap; -1: not in it
+	expiring  bool // its end is in the log
 }
 
-// maxEnds bounds how many ends are proposed at once. A new leader's timers may
+// maxExpiryBatch bounds how many ends are proposed at once. A new leader's timers may
 // all be due at the same time; the rest follow later.
-const maxEnds = 256
+const maxExpiryBatch = 256
 
 // minSweep is the least length of the heap at which ended timers are removed.
 const minSweep = 1024
 
 func newTimers() timers { return timers{ttls: map[string]*timer{}, sweepAt: minSweep} }
 
-// begin starts timers, or restarts them.
-func (ts *timers) begin(now time.Duration, begun []kv.Timer) {
-	for _, k := range begun {
+// start starts timers, or restarts them.
+func (ts *timers) start(now time.Duration, started []kv.Timer) {
+	for _, k := range started {
 		if t := ts.ttls[k.Session]; t != nil && t.Timer == k {
 			ts.restart(now, t)
 			continue
@@ -83,9 +83,9 @@ func duration(k kv.Timer) time.Duration {
 
 // restart restarts a timer whose end is not in the log.
 func (ts *timers) restart(now time.Duration, t *timer) {
-	if !t.ending {
+	if !t.expiring {
 		t.due = now + duration(t.Timer)
-		heap.Fix(&ts.heap, t.at)
+		heap.Fix(&ts.heap, t.heapIndex)
 	}
 }
 
@@ -97,10 +97,10 @@ func (ts *timers) deadline() time.Duration {
 	return ts.heap[0].due
 }
 
-// expired removes due timers from the heap, at most maxEnds, and returns those
+// popExpired removes due timers from the heap, at most maxExpiryBatch, and returns those
 // that have not ended in another way.
-func (ts *timers) expired(now time.Duration, state *kv.State) (due []*timer) {
-	for len(due) < maxEnds && ts.deadline() <= now {
+func (ts *timers) popExpired(now time.Duration, state *kv.State) (due []*timer) {
+	for len(due) < maxExpiryBatch && ts.deadline() <= now {
 		if t := heap.Pop(&ts.heap).(*timer); state.Running(t.Timer) {
 			due = append(due, t)
 		} else {
@@ -121,9 +121,9 @@ func (ts *timers) forget(t *timer) {
 // whenever the heap has doubled, those that ended in another way. Otherwise a
 // session that a client destroys would use memory until its TTL is over.
 func (ts *timers) sweep(state *kv.State) {
-	for len(ts.ending) > 0 && !state.Running(ts.ending[0].Timer) {
-		ts.forget(ts.ending[0])
-		ts.ending = ts.ending[1:]
+	for len(ts.expiring) > 0 && !state.Running(ts.expiring[0].Timer) {
+		ts.forget(ts.expiring[0])
+		ts.expiring = ts.expiring[1:]
 	}
 	if len(ts.heap) < ts.sweepAt {
 		return
@@ -131,7 +131,7 @@ func (ts *timers) sweep(state *kv.State) {
 	var kept timerHeap
 	for _, t := range ts.heap {
 		if state.Running(t.Timer) {
-			t.at = len(kept)
+			t.heapIndex = len(kept)
 			kept = append(kept, t)
 		} else {
 			ts.forget(t)
@@ -141,12 +141,12 @@ func (ts *timers) sweep(state *kv.State) {
 	ts.heap, ts.sweepAt = kept, max(minSweep, 2*len(kept))
 }
 
-// endTimers proposes the ends of due timers. This server leads, and its View is
+// expireTimers proposes the ends of due timers. This server leads, and its View is
 // current.
-func (s *Server) endTimers(now time.Duration) {
+func (s *Server) expireTimers(now time.Duration) {
 	ts := &s.duties.timers
 	ts.sweep(s.machine.View.KV)
-	due := ts.expired(now, s.machine.View.KV)
+	due := ts.popExpired(now, s.machine.View.KV)
 	if len(due) == 0 {
 		return
 	}
@@ -154,7 +154,7 @@ func (s *Server) endTimers(now time.Duration) {
 	for i, t := range due {
 		cmds[i] = state.KVCommand(t.End())
 	}
-	if _, _, err := s.enter(now, cmds...); err != nil { // busy, or handing over
+	if _, _, err := s.proposeCommands(now, cmds...); err != nil { // busy, or handing over
 		for _, t := range due {
 			t.due = now + retryInterval
 			heap.Push(&ts.heap, t)
@@ -162,12 +162,12 @@ func (s *Server) endTimers(now time.Duration) {
 		return
 	}
 	for _, t := range due {
-		t.ending = true
+		t.expiring = true
 		if t.Session != "" {
 			s.trace(now, "session: %s ends, not renewed for %v", t.Session, duration(t.Timer))
 		}
 	}
-	ts.ending = append(ts.ending, due...)
+	ts.expiring = append(ts.expiring, due...)
 }
 
 // renewal is a session renewal that waits for a round of heartbeats.
@@ -179,33 +179,33 @@ type renewal struct {
 // renew restarts the TTL of a session after the next round of heartbeats has
 // shown that no other leader has replaced this one.
 func (s *Server) renew(w *write, id string) {
-	g := &s.barriers.modes[renewing]
-	g.next = append(g.next, pendingRead{renews: &renewal{w, id}, deadline: w.deadline})
+	q := &s.barriers.modes[renewalMode]
+	q.next = append(q.next, pendingRead{renewal: &renewal{w, id}, deadline: w.deadline})
 }
 
-// renewed ends a renewal after its round. By now the View has everything that
+// finishRenewal ends a renewal after its round. By now the View has everything that
 // was committed when the round began.
-func (s *Server) renewed(now time.Duration, r *renewal) {
+func (s *Server) finishRenewal(now time.Duration, r *renewal) {
 	if !s.isLeader() || !s.duties.ready {
-		defersRenewal.Hit()
+		renewalDeferred.Hit()
 		s.hold(r.write) // the new leader measures the TTL
 		return
 	}
-	x, _ := s.machine.View.KV.Session(r.session, nil)
+	session, _ := s.machine.View.KV.Session(r.session, nil)
 	t := s.duties.timers.ttls[r.session]
 	switch {
-	case x == nil:
+	case session == nil:
 		s.finish(r.write, state.Result{}, nil)
 		return
 	case t == nil: // it has no TTL
-	case t.ending:
-		refusesRenewal.Hit()
+	case t.expiring:
+		renewalWhileExpiring.Hit()
 		s.hold(r.write) // until the session has ended
 		return
 	default:
 		s.duties.timers.restart(now, t)
 	}
-	s.finish(r.write, state.Result{OK: true, Data: kv.AppendSession(nil, x)}, nil)
+	s.finish(r.write, state.Result{OK: true, Data: kv.AppendSession(nil, session)}, nil)
 }
 
 // timerHeap is a heap.Interface with the earliest timer at its root.
@@ -216,13 +216,13 @@ func (h timerHeap) Less(i, j int) bool { return h[i].due < h[j].due }
 
 func (h timerHeap) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].at, h[j].at = i, j
+	h[i].heapIndex, h[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
 func (h *timerHeap) Push(x any) {
 	t := x.(*timer)
-	t.at = len(*h)
+	t.heapIndex = len(*h)
 	*h = append(*h, t)
 }
 
@@ -231,6 +231,6 @@ func (h *timerHeap) Pop() any {
 	last := len(*h) - 1
 	t := (*h)[last]
 	(*h)[last], *h = nil, (*h)[:last]
-	t.at = -1
+	t.heapIndex = -1
 	return t
 }

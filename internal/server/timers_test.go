@@ -22,20 +22,20 @@ func TestTimersAgreeWithAMap(t *testing.T) {
 		now += time.Duration(rng.IntN(50)) * time.Millisecond
 		id := fmt.Sprint("s", rng.IntN(400))
 		cmd := kv.Command{Op: kv.OpSessionDestroy, Session: id}
-		x, _ := state.Session(id, nil)
+		sess, _ := state.Session(id, nil)
 		switch roll := rng.IntN(10); {
-		case x == nil:
+		case sess == nil:
 			ttl := time.Duration(1+rng.IntN(20)) * time.Second
 			cmd = kv.Command{Op: kv.OpSessionCreate, Create: &kv.Session{ID: id, Node: "n", TTL: ttl, Behavior: kv.BehaviorRelease}}
 			due[id] = now + ttl + ttl/2
 		case roll < 8:
 			ts.restart(now, ts.ttls[id])
-			due[id] = now + x.TTL + x.TTL/2
+			due[id] = now + sess.TTL + sess.TTL/2
 			cmd = kv.Command{Op: kv.OpReap}
 		default:
 			delete(due, id)
 		}
-		state = applyTo(t, state, index, cmd, func(begun []kv.Timer) { ts.begin(now, begun) })
+		state = applyTo(t, state, index, cmd, func(started []kv.Timer) { ts.start(now, started) })
 		ts.sweep(state)
 
 		var want, got []string
@@ -45,10 +45,10 @@ func TestTimersAgreeWithAMap(t *testing.T) {
 				delete(due, id)
 			}
 		}
-		for _, e := range ts.expired(now, state) {
+		for _, e := range ts.popExpired(now, state) {
 			got = append(got, e.Session)
-			e.ending = true
-			ts.ending = append(ts.ending, e)
+			e.expiring = true
+			ts.expiring = append(ts.expiring, e)
 			state = applyTo(t, state, index, kv.Command{Op: kv.OpSessionDestroy, Session: e.Session}, func([]kv.Timer) {})
 		}
 		ts.sweep(state)
@@ -62,27 +62,27 @@ func TestTimersAgreeWithAMap(t *testing.T) {
 }
 
 // applyTo applies one command to a state.
-func applyTo(t *testing.T, s *kv.State, index uint64, c kv.Command, begun func([]kv.Timer)) *kv.State {
+func applyTo(t *testing.T, s *kv.State, index uint64, c kv.Command, onStart func([]kv.Timer)) *kv.State {
 	t.Helper()
 	txn := s.Txn()
 	if _, err := txn.Apply(index, c); err != nil {
 		t.Fatal(err)
 	}
-	begun(txn.Begun())
+	onStart(txn.Begun())
 	return txn.Commit()
 }
 
 // BenchmarkRenewal renews one of 50,000 sessions, as their leader does.
 func BenchmarkRenewal(b *testing.B) {
 	const sessions = 50_000
-	ts, begun := newTimers(), make([]kv.Timer, sessions)
-	for i := range begun {
-		begun[i] = kv.Timer{Session: fmt.Sprint("s", i), Index: uint64(i), After: 10 * time.Second}
+	ts, started := newTimers(), make([]kv.Timer, sessions)
+	for i := range started {
+		started[i] = kv.Timer{Session: fmt.Sprint("s", i), Index: uint64(i), After: 10 * time.Second}
 	}
-	ts.begin(0, begun)
+	ts.start(0, started)
 	rng, now := rand.New(rand.NewPCG(1, 1)), time.Duration(0)
 	for b.Loop() {
 		now += 100 * time.Microsecond // 10,000 a second
-		ts.restart(now, ts.ttls[begun[rng.IntN(sessions)].Session])
+		ts.restart(now, ts.ttls[started[rng.IntN(sessions)].Session])
 	}
 }

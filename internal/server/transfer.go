@@ -10,12 +10,12 @@ import (
 	"praetor/raft"
 )
 
-// beginTransfer begins to hand the leadership over. settleTransfers ends it.
-func (s *Server) beginTransfer(now time.Duration, w *write, to raft.NodeID) {
+// startTransfer begins to hand the leadership over. finishTransfers ends it.
+func (s *Server) startTransfer(now time.Duration, w *write, to raft.NodeID) {
 	if to == "" {
 		var ok bool
 		if to, ok = s.successor(); !ok {
-			s.refuse(w, "transfer leadership: no other voter answers %s, so nobody could take over; 'praetor operator autopilot health' shows who is down", s.nameOf(s.cfg.ID))
+			s.reject(w, "transfer leadership: no other voter answers %s, so nobody could take over; 'praetor operator autopilot health' shows who is down", s.nameOf(s.cfg.ID))
 			return
 		}
 	}
@@ -27,16 +27,16 @@ func (s *Server) beginTransfer(now time.Duration, w *write, to raft.NodeID) {
 		w.stage, w.to = transferring, to
 		s.writes.transfers = append(s.writes.transfers, w)
 	case errors.Is(err, raft.ErrNotVoter):
-		s.refuse(w, "transfer leadership: no voter has the ID %q; 'praetor operator raft list-peers' lists them", to)
+		s.reject(w, "transfer leadership: no voter has the ID %q; 'praetor operator raft list-peers' lists them", to)
 	case errors.Is(err, raft.ErrTransferring):
-		s.refuse(w, "transfer leadership to %s: a transfer to %s is under way; try again in a second", s.nameOf(to), s.nameOf(s.raft.Status().Transfer))
+		s.reject(w, "transfer leadership to %s: a transfer to %s is under way; try again in a second", s.nameOf(to), s.nameOf(s.raft.Status().Transfer))
 	default:
 		s.hold(w) // this server no longer leads: ask the next leader
 	}
 }
 
-// settleTransfers answers the transfers that have ended.
-func (s *Server) settleTransfers() {
+// finishTransfers answers the transfers that have ended.
+func (s *Server) finishTransfers() {
 	leader := s.raft.Leader()
 	s.writes.transfers = slices.DeleteFunc(s.writes.transfers, func(w *write) bool {
 		switch {
@@ -44,9 +44,9 @@ func (s *Server) settleTransfers() {
 		case leader == w.to:
 			s.finish(w, state.Result{OK: true}, nil)
 		case s.isLeader() && s.raft.Status().Transfer == "":
-			s.refuse(w, "transfer leadership to %s: it did not take over within an election timeout, and %s goes on leading; 'praetor operator autopilot health' shows how it is", s.nameOf(w.to), s.nameOf(leader))
+			s.reject(w, "transfer leadership to %s: it did not take over within an election timeout, and %s goes on leading; 'praetor operator autopilot health' shows how it is", s.nameOf(w.to), s.nameOf(leader))
 		case leader != "" && !s.isLeader():
-			s.refuse(w, "transfer leadership to %s: %s was elected instead", s.nameOf(w.to), s.nameOf(leader))
+			s.reject(w, "transfer leadership to %s: %s was elected instead", s.nameOf(w.to), s.nameOf(leader))
 		default:
 			return false
 		}
@@ -61,7 +61,7 @@ func (s *Server) successor() (raft.NodeID, bool) {
 	var best raft.PeerStatus
 	voters := s.raft.Config().Voters
 	for _, p := range s.raft.Status().Peers {
-		if p.Silent < s.electionTimeout() && holds(voters, p.ID) && (best.ID == "" || p.Match > best.Match) {
+		if p.Silent < s.electionTimeout() && containsPeer(voters, p.ID) && (best.ID == "" || p.Match > best.Match) {
 			best = p
 		}
 	}

@@ -63,15 +63,15 @@ func (s *Server) checkLevel(cmds ...[]byte) error {
 	return fmt.Errorf("this needs servers of level %d, and %s runs version %s, which is of level %d: upgrade it and try again", need, m.Name, roster.AgentOf(m).Build, level)
 }
 
-// enter puts commands into the log: all or none. Every command of this server
+// proposeCommands puts commands into the log: all or none. Every command of this server
 // passes here, so that none reaches a server that does not understand it.
-func (s *Server) enter(now time.Duration, cmds ...[]byte) (raft.Index, raft.Term, error) {
+func (s *Server) proposeCommands(now time.Duration, cmds ...[]byte) (raft.Index, raft.Term, error) {
 	if err := s.checkLevel(cmds...); err != nil {
 		return 0, 0, err
 	}
 	index, term, err := s.raft.Propose(now, cmds)
 	if err == nil {
-		s.duties.entered = max(s.duties.entered, state.LevelOf(cmds))
+		s.duties.proposedLevel = max(s.duties.proposedLevel, state.LevelOf(cmds))
 	}
 	return index, term, err
 }
@@ -79,5 +79,5 @@ func (s *Server) enter(now time.Duration, cmds ...[]byte) (raft.Index, raft.Term
 // tooOldToJoin reports whether the log holds, or may hold, commands that a
 // server does not understand.
 func (s *Server) tooOldToJoin(a roster.Agent) bool {
-	return a.Level < max(s.machine.View.Level, s.duties.entered)
+	return a.Level < max(s.machine.View.Level, s.duties.proposedLevel)
 }

@@ -12,8 +12,8 @@ import (
 // among the open requests.
 type RequestID uint64
 
-// Answer ends a request. An answer to a read has only an Err.
-type Answer struct {
+// Response ends a request. An answer to a read has only an Err.
+type Response struct {
 	ID     RequestID
 	Result state.Result
 	Err    error
@@ -32,18 +32,18 @@ const (
 
 // A write is a command on its way into the log.
 type write struct {
-	id       RequestID   // the driver's, or the forwardID of another server
-	from     raft.NodeID // the server that forwarded it; "": the driver
-	cmd      []byte
-	deadline time.Duration
-	stage    stage
-	to       raft.NodeID // when forwarded, or transferring
-	forward  forwardID   // when forwarded
-	index    raft.Index  // when proposed
-	term     raft.Term   // when proposed
-	older    *write      // another proposed write at the same index, of another term
-	internal *Answer     // not nil: this server's own write, whose answer goes there
-	askAny   bool        // while no leader is known, ask any other server, which may lead
+	id           RequestID   // the driver's, or the forwardID of another server
+	from         raft.NodeID // the server that forwarded it; "": the driver
+	cmd          []byte
+	deadline     time.Duration
+	stage        stage
+	to           raft.NodeID // when forwarded, or transferring
+	forward      forwardID   // when forwarded
+	index        raft.Index  // when proposed
+	term         raft.Term   // when proposed
+	older        *write      // another proposed write at the same index, of another term
+	internal     *Response   // not nil: this server's own write, whose answer goes there
+	tryAnyServer bool        // while no leader is known, ask any other server, which may lead
 }
 
 // writes is the table of open writes. Each write gets exactly one answer, and
@@ -51,7 +51,7 @@ type write struct {
 // means that the write changed nothing and never will.
 type writes struct {
 	all       []*write // in order of arrival, and so of deadline; finished ones are removed later
-	live      int      // the number of unfinished ones in all
+	pending   int      // the number of unfinished ones in all
 	waiting   []*write
 	transfers []*write
 	forwarded map[forwardID]*write
@@ -76,19 +76,19 @@ func (s *Server) Submit(now time.Duration, id RequestID, cmd []byte) {
 	w := &write{id: id, cmd: cmd, deadline: now + s.cfg.HoldTimeout}
 	switch {
 	case len(cmd) > state.MaxCommand:
-		s.answer(Answer{ID: id, Err: state.ErrTooLarge})
-	case s.writes.live >= s.cfg.MaxRequests:
-		s.answer(Answer{ID: id, Err: state.ErrBusy})
+		s.respond(Response{ID: id, Err: state.ErrTooLarge})
+	case s.writes.pending >= s.cfg.MaxRequests:
+		s.respond(Response{ID: id, Err: state.ErrBusy})
 	default:
 		s.writes.byRequest[id] = w
-		s.admit(now, w)
+		s.addWrite(now, w)
 	}
 }
 
-// admit adds a write to the table and dispatches it.
-func (s *Server) admit(now time.Duration, w *write) {
+// addWrite adds a write to the table and dispatches it.
+func (s *Server) addWrite(now time.Duration, w *write) {
 	s.writes.all = append(s.writes.all, w)
-	s.writes.live++
+	s.writes.pending++
 	s.dispatch(now, w)
 }
 
@@ -103,7 +103,7 @@ func (s *Server) dispatch(now time.Duration, w *write) {
 		return
 	}
 	leader := s.usableLeader()
-	if leader == "" && w.askAny {
+	if leader == "" && w.tryAnyServer {
 		leader = s.anyServer()
 	}
 	switch {
@@ -125,7 +125,7 @@ func (s *Server) dispatch(now time.Duration, w *write) {
 func (s *Server) propose(now time.Duration, w *write) {
 	kind, payload, err := state.SplitCommand(w.cmd, s.cfg.Level)
 	if err == nil && kind == state.KindAdmin {
-		s.administer(now, w, payload)
+		s.executeAdmin(now, w, payload)
 		return
 	}
 	if err == nil {
@@ -139,24 +139,24 @@ func (s *Server) propose(now time.Duration, w *write) {
 	}
 	switch {
 	case state.IsNewer(err):
-		s.refuse(w, "the leader does not know this command, upgrade it: %v", err)
+		s.reject(w, "the leader does not know this command, upgrade it: %v", err)
 		return
 	case err != nil:
-		s.refuse(w, "%v", err)
+		s.reject(w, "%v", err)
 		return
 	}
 	if s.mustWaitForBackup(kind, payload) {
 		s.finish(w, state.Result{}, nil)
 		return
 	}
-	if errs := s.refuseDeletions(kind, payload); errs != nil {
-		s.finish(w, state.Result{Index: s.machine.View.Shown(), Data: state.AppendOutcome(nil, state.Outcome{Errors: errs})}, nil)
+	if errs := s.checkTxnDeletions(kind, payload); errs != nil {
+		s.finish(w, state.Result{Index: s.machine.View.ClientIndex(), Data: state.AppendOutcome(nil, state.Outcome{Errors: errs})}, nil)
 		return
 	}
-	index, term, err := s.enterReplaced(now, kind, w.cmd)
+	index, term, err := s.proposeRewritten(now, kind, w.cmd)
 	switch err {
 	case nil:
-		s.entered(w, index, term)
+		s.markProposed(w, index, term)
 	case raft.ErrBusy:
 		s.finish(w, state.Result{}, state.ErrBusy)
 	default: // this server no longer leads, or is handing over: wait for the next leader
@@ -164,8 +164,8 @@ func (s *Server) propose(now time.Duration, w *write) {
 	}
 }
 
-// entered records that a write is in the log.
-func (s *Server) entered(w *write, index raft.Index, term raft.Term) {
+// markProposed records that a write is in the log.
+func (s *Server) markProposed(w *write, index raft.Index, term raft.Term) {
 	w.stage, w.index, w.term = proposed, index, term
 	w.older = s.writes.proposed[index]
 	s.writes.proposed[index] = w
@@ -180,26 +180,26 @@ func (s *Server) finish(w *write, res state.Result, err error) {
 		delete(s.writes.forwarded, w.forward)
 	}
 	w.stage = done
-	s.writes.live--
+	s.writes.pending--
 	w.cmd = nil
 	if w.internal != nil {
-		*w.internal = Answer{Result: res, Err: err}
+		*w.internal = Response{Result: res, Err: err}
 		return
 	}
 	if w.from != "" {
-		res.Err = state.ClipText(res.Err)
+		res.Err = state.TruncateErrText(res.Err)
 		s.send(w.from, PeerBody{Reply: &Reply{ID: forwardID(w.id), Result: res, Code: codeOf(err)}})
 		return
 	}
 	delete(s.writes.byRequest, w.id)
-	s.answer(Answer{ID: w.id, Result: res, Err: err})
+	s.respond(Response{ID: w.id, Result: res, Err: err})
 }
 
-// settleWrite is called for each applied entry. The write that was proposed at
+// resolveWrite is called for each applied entry. The write that was proposed at
 // its index has succeeded if the terms are equal. If they differ, another
 // leader's entry has replaced the write. Then the write is certainly not in the
 // log (State Machine Safety, raft 5.4.3) and may be sent again.
-func (s *Server) settleWrite(now time.Duration, e raft.Entry, result state.Result) {
+func (s *Server) resolveWrite(now time.Duration, e raft.Entry, result state.Result) {
 	w, ok := s.writes.proposed[e.Index]
 	if !ok {
 		return
@@ -218,15 +218,15 @@ func (s *Server) settleWrite(now time.Duration, e raft.Entry, result state.Resul
 	}
 }
 
-// skipWrites ends the writes that were proposed at an index up to to. A
+// failWritesThrough ends the writes that were proposed at an index up to to. A
 // snapshot has replaced those entries, and does not say whose they were.
-func (s *Server) skipWrites(to raft.Index) {
+func (s *Server) failWritesThrough(last raft.Index) {
 	for _, w := range s.writes.all { // in order of arrival
-		if w.stage == proposed && w.index <= to {
+		if w.stage == proposed && w.index <= last {
 			s.finish(w, state.Result{}, state.ErrLeadershipLost)
 		}
 	}
-	maps.DeleteFunc(s.writes.proposed, func(at raft.Index, _ *write) bool { return at <= to })
+	maps.DeleteFunc(s.writes.proposed, func(index raft.Index, _ *write) bool { return index <= last })
 }
 
 // redispatch dispatches the writes that wait for a leader.

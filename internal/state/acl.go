@@ -12,7 +12,7 @@ const ACLLevel Level = 3
 // ACLCommand encodes a change of tokens, policies and what belongs to them. If
 // it writes one row, the Data of its Result is that row as an acl.Object.
 func ACLCommand(c acl.Command) ([]byte, error) {
-	cmd := BeginCommand(kindACL, 512)
+	cmd := NewCommandHeader(kindACL, 512)
 	for _, o := range c.Put {
 		if p, ok := o.Row.(*acl.Policy); ok {
 			raiseLevel(cmd, PolicyLevel(p))
@@ -29,8 +29,8 @@ func PolicyLevel(p *acl.Policy) Level {
 	return ACLLevel
 }
 
-// changeACL runs an ACLCommand.
-func (b *batch) changeACL(index uint64, payload []byte) (data []byte, err error) {
+// applyACL runs an ACLCommand.
+func (b *batch) applyACL(index uint64, payload []byte) (data []byte, err error) {
 	c, err := acl.DecodeCommand(payload)
 	if err != nil {
 		return nil, err
@@ -38,11 +38,11 @@ func (b *batch) changeACL(index uint64, payload []byte) (data []byte, err error)
 	if b.acl == nil {
 		b.acl = acl.New()
 	}
-	next, changed, err := b.acl.Apply(index, c)
+	next, notifier, err := b.acl.Apply(index, c)
 	if err != nil {
 		return nil, err
 	}
-	b.acl, b.settled = next, append(b.settled, changed)
+	b.acl, b.committed = next, append(b.committed, notifier)
 	if c.Op == acl.OpDelete || c.Op == acl.OpCopy {
 		return nil, nil
 	}
@@ -50,8 +50,8 @@ func (b *batch) changeACL(index uint64, payload []byte) (data []byte, err error)
 }
 
 // replaceACL puts restored tokens and policies in place.
-func (b *batch) replaceACL(next *acl.State, changed acl.Notifier) {
-	b.acl, b.settled = next, append(b.settled, changed)
+func (b *batch) replaceACL(next *acl.State, notifier acl.Notifier) {
+	b.acl, b.committed = next, append(b.committed, notifier)
 	if next.Used() {
 		b.level = max(b.level, ACLLevel)
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // Older servers would fail to parse such a policy while applying it, and diverge.
-func TestAPolicyThatOlderServersCannotParseNeedsANewerLevel(t *testing.T) {
+func TestPolicyWithNewSyntaxRequiresNewerLevel(t *testing.T) {
 	for rules, want := range map[string]Level{`operator = "read"`: ACLLevel, `operator = ""`: 4, `namespace "a" {}`: 4} {
 		cmd, err := ACLCommand(acl.Put(acl.OpCreate, &acl.Policy{Name: "p", Rules: rules}))
 		if err != nil || commandLevel(cmd) != want {

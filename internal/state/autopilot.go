@@ -76,14 +76,14 @@ type autopilotCommand struct {
 
 // SetAutopilotCommand encodes a change of the autopilot's configuration.
 func SetAutopilotCommand(c AutopilotConfig) []byte {
-	return appendAutopilot(BeginCommand(kindAutopilot, 40), autopilotCommand{config: c})
+	return appendAutopilot(NewCommandHeader(kindAutopilot, 40), autopilotCommand{config: c})
 }
 
 // CASAutopilotCommand is like SetAutopilotCommand, but its Result is not OK,
 // and nothing changes, unless the ModifyIndex is still index. An index of 0
 // means that the configuration was never set.
 func CASAutopilotCommand(c AutopilotConfig, index uint64) []byte {
-	return appendAutopilot(BeginCommand(kindAutopilot, 40), autopilotCommand{config: c, cas: true, index: index})
+	return appendAutopilot(NewCommandHeader(kindAutopilot, 40), autopilotCommand{config: c, cas: true, index: index})
 }
 
 // appendAutopilot appends the payload of a command of kindAutopilot:

@@ -45,97 +45,97 @@ import (
 // There is only one backup at a time: a new one replaces the old one. No
 // snapshot is taken while there is one, so snapshots need not contain it.
 type Backup struct {
-	ID   uint64
-	Size uint64 // of the parts that have arrived
-	last *backupPart
-	Sum  []byte // the SHA-256 of the whole; nil: more parts will come
-	at   uint64 // the index at which users will see its keys
+	ID           uint64
+	Size         uint64 // of the parts that have arrived
+	last         *backupChunk
+	Checksum     []byte // the SHA-256 of the whole; nil: more parts will come
+	restoreIndex uint64 // the index at which users will see its keys
 }
 
-// backupPart is a part of a backup, linked to the part before it.
-type backupPart struct {
-	before *backupPart
-	data   []byte
+// backupChunk is a part of a backup, linked to the part before it.
+type backupChunk struct {
+	prev *backupChunk
+	data []byte
 }
 
 // BackupLevel is the level of servers that understand backups.
 const BackupLevel Level = 2
 
-// restoreRoom is how many entries can follow between the complete backup and
+// restoreHeadroom is how many entries can follow between the complete backup and
 // its restore: more than ten minutes of writes at full speed.
-const restoreRoom = 10_000_000
+const restoreHeadroom = 10_000_000
 
 const (
-	backupPartOp  restoreOp = 1 // add the next part; the part at offset 0 begins a backup
-	backupWhole   restoreOp = 2 // the backup is complete, and has that checksum
-	backupRestore restoreOp = 3 // the predecessor of backupMerge
-	backupAbort   restoreOp = 4 // forget it
-	backupMerge   restoreOp = 5 // replace the state by it, except for what has a live owner
+	backupAddChunk restoreOp = 1 // add the next part; the part at offset 0 begins a backup
+	backupComplete restoreOp = 2 // the backup is complete, and has that checksum
+	backupRestore  restoreOp = 3 // the predecessor of backupMerge
+	backupAbort    restoreOp = 4 // forget it
+	backupMerge    restoreOp = 5 // replace the state by it, except for what has a live owner
 )
 
-// BackupPartCommand encodes the next part of a backup, which has at most
-// MaxRestorePart bytes. The part at offset 0 begins the backup.
-func BackupPartCommand(id, offset uint64, data []byte) []byte {
-	return appendRestore(kindBackup, restoreCommand{op: backupPartOp, id: id, number: offset, data: data})
+// BackupChunkCommand encodes the next part of a backup, which has at most
+// MaxRestoreChunk bytes. The part at offset 0 begins the backup.
+func BackupChunkCommand(id, offset uint64, data []byte) []byte {
+	return encodeRestore(kindBackup, restoreCommand{op: backupAddChunk, id: id, number: offset, data: data})
 }
 
-// WholeBackupCommand encodes that a backup is complete, with its size and
+// CompleteBackupCommand encodes that a backup is complete, with its size and
 // checksum.
-func WholeBackupCommand(id, size uint64, sum [sha256.Size]byte) []byte {
-	return appendRestore(kindBackup, restoreCommand{op: backupWhole, id: id, number: size, data: sum[:]})
+func CompleteBackupCommand(id, size uint64, checksum [sha256.Size]byte) []byte {
+	return encodeRestore(kindBackup, restoreCommand{op: backupComplete, id: id, number: size, data: checksum[:]})
 }
 
 // RestoreBackupCommand is MergeBackupCommand for servers below MergeLevel. It keeps
 // the nodes of agents and most sessions, but not the values of locked keys (see
 // [kv.State.Restore]), and it reports nothing.
 func RestoreBackupCommand(id uint64) []byte {
-	return appendRestore(kindBackup, restoreCommand{op: backupRestore, id: id})
+	return encodeRestore(kindBackup, restoreCommand{op: backupRestore, id: id})
 }
 
 // AbortBackupCommand encodes the order to forget a backup.
 func AbortBackupCommand(id uint64) []byte {
-	return appendRestore(kindBackup, restoreCommand{op: backupAbort, id: id})
+	return encodeRestore(kindBackup, restoreCommand{op: backupAbort, id: id})
 }
 
-var errOtherBackup = errors.New("restore: another restore has begun since, or this one was given up; begin again")
+var errRestoreSuperseded = errors.New("restore: another restore has begun since, or this one was given up; begin again")
 
-// run returns the backup after a command, at an index that users see. A backup
+// apply returns the backup after a command, at an index that users see. A backup
 // never changes: each command makes a new one. Orders to restore are handled by
-// batch.changeBackup.
-func (b *Backup) run(index uint64, c restoreCommand) (*Backup, error) {
-	if c.op == backupPartOp && c.number == 0 {
+// batch.applyBackup.
+func (b *Backup) apply(index uint64, c restoreCommand) (*Backup, error) {
+	if c.op == backupAddChunk && c.number == 0 {
 		b = &Backup{ID: c.id}
 	}
 	if b == nil || b.ID != c.id {
-		return b, errOtherBackup
+		return b, errRestoreSuperseded
 	}
 	if c.op == backupAbort {
 		return nil, nil
 	}
-	if c.number != b.Size || b.Sum != nil {
+	if c.number != b.Size || b.Checksum != nil {
 		return b, fmt.Errorf("restore: what follows %d bytes has arrived, and %d are there; begin again", c.number, b.Size)
 	}
 	next := *b
-	if c.op == backupPartOp {
-		next.Size, next.last = b.Size+uint64(len(c.data)), &backupPart{before: b.last, data: c.data}
+	if c.op == backupAddChunk {
+		next.Size, next.last = b.Size+uint64(len(c.data)), &backupChunk{prev: b.last, data: c.data}
 		return &next, nil
 	}
-	head, _, err := readViewHead(b.Read())
+	head, _, err := readViewHead(b.NewReader())
 	if err != nil {
 		return nil, fmt.Errorf("restore: %w", err)
 	}
-	next.Sum, next.at = c.data, max(index, head.Shown())+restoreRoom
+	next.Checksum, next.restoreIndex = c.data, max(index, head.ClientIndex())+restoreHeadroom
 	return &next, nil
 }
 
-// Read returns a reader of the parts that have arrived.
-func (b *Backup) Read() io.Reader {
-	var parts []io.Reader
-	for p := b.last; p != nil; p = p.before {
-		parts = append(parts, bytes.NewReader(p.data))
+// NewReader returns a reader of the parts that have arrived.
+func (b *Backup) NewReader() io.Reader {
+	var chunks []io.Reader
+	for p := b.last; p != nil; p = p.prev {
+		chunks = append(chunks, bytes.NewReader(p.data))
 	}
-	slices.Reverse(parts)
-	return io.MultiReader(parts...)
+	slices.Reverse(chunks)
+	return io.MultiReader(chunks...)
 }
 
 // LoadedBackup is the outcome of reading a complete backup. It is the same on
@@ -148,9 +148,9 @@ type LoadedBackup struct {
 
 // Load reads the state from src, which must be what Read returns.
 func (b *Backup) Load(src io.Reader) (*View, error) {
-	sum := sha256.New()
-	v, err := loadView(io.TeeReader(src, sum), b.at)
-	if err == nil && !bytes.Equal(sum.Sum(nil), b.Sum) {
+	hash := sha256.New()
+	v, err := loadView(io.TeeReader(src, hash), b.restoreIndex)
+	if err == nil && !bytes.Equal(hash.Sum(nil), b.Checksum) {
 		err = errors.New("what has arrived has another checksum; begin again")
 	}
 	if err != nil {
@@ -159,17 +159,17 @@ func (b *Backup) Load(src io.Reader) (*View, error) {
 	return v, nil
 }
 
-// needs reports whether a backup must be loaded before e can be applied.
-func (b *batch) needs(e Entry) bool {
-	if b.backup == nil || b.backup.Sum == nil || b.loaded.Backup == b.backup || e.Command == nil {
+// needsLoadedBackup reports whether a backup must be loaded before e can be applied.
+func (b *batch) needsLoadedBackup(e Entry) bool {
+	if b.backup == nil || b.backup.Checksum == nil || b.loaded.Backup == b.backup || e.Command == nil {
 		return false
 	}
-	kind, payload, err := SplitCommand(e.Command, b.most)
-	return err == nil && b.backup.IsRestored(kind, payload)
+	kind, payload, err := SplitCommand(e.Command, b.maxLevel)
+	return err == nil && b.backup.IsRestoredBy(kind, payload)
 }
 
-// IsRestored reports whether a command is the order to restore b.
-func (b *Backup) IsRestored(kind CommandKind, payload []byte) bool {
+// IsRestoredBy reports whether a command is the order to restore b.
+func (b *Backup) IsRestoredBy(kind CommandKind, payload []byte) bool {
 	if kind != kindBackup {
 		return false
 	}
@@ -180,33 +180,33 @@ func (b *Backup) IsRestored(kind CommandKind, payload []byte) bool {
 // restores reports whether a command for a backup puts it into effect.
 func (c restoreCommand) restores() bool { return c.op == backupRestore || c.op == backupMerge }
 
-// changeBackup runs a command for a backup.
-func (b *batch) changeBackup(index uint64, payload []byte) (notes []byte, err error) {
+// applyBackup runs a command for a backup.
+func (b *batch) applyBackup(index uint64, payload []byte) (notes []byte, err error) {
 	c, err := decodeRestore(kindBackup, payload)
 	if err != nil {
 		return nil, err
 	}
 	if !c.restores() {
-		b.backup, err = b.backup.run(index, c)
+		b.backup, err = b.backup.apply(index, c)
 		return nil, err
 	}
-	u := b.backup
+	backup := b.backup
 	switch {
-	case u == nil || u.ID != c.id:
-		return nil, errOtherBackup
-	case u.Sum == nil:
-		return nil, fmt.Errorf("restore: %d bytes have arrived, and more are to come", u.Size)
+	case backup == nil || backup.ID != c.id:
+		return nil, errRestoreSuperseded
+	case backup.Checksum == nil:
+		return nil, fmt.Errorf("restore: %d bytes have arrived, and more are to come", backup.Size)
 	}
 	b.backup = nil // also if the restore fails
 	switch {
 	case b.loaded.Err != nil:
 		return nil, b.loaded.Err
-	case index > u.at:
-		return nil, fmt.Errorf("restore: more than %d writes came in between; begin again", restoreRoom)
+	case index > backup.restoreIndex:
+		return nil, fmt.Errorf("restore: more than %d writes came in between; begin again", restoreHeadroom)
 	case c.op == backupRestore:
-		return nil, b.restoreBackup(index, u.at, b.loaded.View)
+		return nil, b.restoreBackup(index, backup.restoreIndex, b.loaded.View)
 	}
-	return b.mergeBackup(index, u.at, b.loaded.View, Target{Datacenter: string(c.data), Secondary: c.number == 1})
+	return b.mergeBackup(index, backup.restoreIndex, b.loaded.View, Target{Datacenter: string(c.data), Secondary: c.number == 1})
 }
 
 // replaceKeys puts restored keys in place.
@@ -216,64 +216,64 @@ func (b *batch) replaceKeys(keys *kv.State) {
 
 // finishRestore restores the autopilot's configuration, and moves the indexes that
 // users see ahead to at.
-func (b *batch) finishRestore(index, at uint64, saved *View) {
+func (b *batch) finishRestore(index, restoreIndex uint64, saved *View) {
 	if a := saved.Autopilot; a.ModifyIndex > 0 && a.Config != b.autopilot.Config {
-		b.autopilot.apply(at, autopilotCommand{config: a.Config})
+		b.autopilot.apply(restoreIndex, autopilotCommand{config: a.Config})
 	}
-	b.ahead += at - index
+	b.indexOffset += restoreIndex - index
 	b.restored = true
 }
 
 // restoreBackup applies a RestoreBackupCommand. Existing logs contain that command,
 // so its effect must not change.
-func (b *batch) restoreBackup(index, at uint64, saved *View) error {
-	b.settle() // the earlier commands of this batch, so that an error leaves no trace
-	if err := errors.Join(b.restoreQueries(at, saved.Catalog), b.restoreNodes(at, saved.Catalog)); err != nil {
-		b.drop()
+func (b *batch) restoreBackup(index, restoreIndex uint64, saved *View) error {
+	b.commit() // the earlier commands of this batch, so that an error leaves no trace
+	if err := errors.Join(b.restoreQueries(restoreIndex, saved.Catalog), b.restoreNodes(restoreIndex, saved.Catalog)); err != nil {
+		b.rollback()
 		return fmt.Errorf("restore: %w", err)
 	}
-	b.settle()
-	keys, begun := b.keys.Restore(at, saved.KV)
+	b.commit()
+	keys, timers := b.keys.Restore(restoreIndex, saved.KV)
 	b.replaceKeys(keys)
-	b.begun = append(b.begun, begun...)
-	b.replaceACL(b.acl.Restore(at, saved.ACL))
-	b.finishRestore(index, at, saved)
+	b.startedTimers = append(b.startedTimers, timers...)
+	b.replaceACL(b.acl.Restore(restoreIndex, saved.ACL))
+	b.finishRestore(index, restoreIndex, saved)
 	return nil
 }
 
 // restoreNodes replaces the external nodes by those of a saved catalog. The
 // sessions of a removed node end, as if it had been deregistered.
-func (b *batch) restoreNodes(index uint64, then *catalog.State) error {
-	now := b.nodes
+func (b *batch) restoreNodes(index uint64, saved *catalog.State) error {
+	current := b.nodes
 	agents := nodeSet{}
-	nodes, _ := now.Nodes(nil)
+	nodes, _ := current.Nodes(nil)
 	for _, n := range nodes {
-		if !external(now, n) {
+		if !isExternal(current, n) {
 			agents.add(n)
 		}
 	}
-	for _, c := range catalogChanges(now, then,
-		func(n *catalog.Node) bool { return external(now, n) },
-		func(n *catalog.Node) bool { return external(then, n) && !agents.has(n) }) {
-		if err := b.changeNodes(index, c); err != nil {
+	for _, c := range catalogChanges(current, saved,
+		func(n *catalog.Node) bool { return isExternal(current, n) },
+		func(n *catalog.Node) bool { return isExternal(saved, n) && !agents.has(n) }) {
+		if err := b.applyCatalog(index, c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// external reports whether a node has no agent. The leader keeps the health of
+// isExternal reports whether a node has no agent. The leader keeps the health of
 // all others.
-func external(s *catalog.State, n *catalog.Node) bool {
+func isExternal(s *catalog.State, n *catalog.Node) bool {
 	return s.Check(n.Node, catalog.SerfHealth) == nil
 }
 
 // restoreQueries replaces the prepared queries by those of a saved catalog,
 // except for queries whose session has ended.
-func (b *batch) restoreQueries(index uint64, then *catalog.State) error {
-	lives := func(q *catalog.Query) bool { return q.Session == "" || b.onKeys().HasSession(q.Session) }
-	for _, c := range queryChanges(b.nodes, then, func(*catalog.Query) bool { return true }, lives) {
-		if err := b.changeNodes(index, c); err != nil {
+func (b *batch) restoreQueries(index uint64, saved *catalog.State) error {
+	isLive := func(q *catalog.Query) bool { return q.Session == "" || b.kvTxn().HasSession(q.Session) }
+	for _, c := range queryChanges(b.nodes, saved, func(*catalog.Query) bool { return true }, isLive) {
+		if err := b.applyCatalog(index, c); err != nil {
 			return err
 		}
 	}

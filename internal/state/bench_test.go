@@ -65,9 +65,9 @@ func BenchmarkTransaction(b *testing.B) {
 		ops = append(ops, op)
 		singles = append(singles, Entry{Index: v.Index + 1 + uint64(i), Term: 1, Command: KVCommand(kv.Command{Op: kv.OpSet, Key: op.Entry.Key, Value: op.Entry.Value})})
 	}
-	one := []Entry{{Index: v.Index + 1, Term: 1, Command: TxnCommand(ops)}}
-	fails := []Entry{{Index: v.Index + 1, Term: 1, Command: TxnCommand(append(ops[1:], keyOp(VerbGet, "nothing", "", 0)))}}
-	for name, entries := range map[string][]Entry{"transaction": one, "rolled back": fails, "commands": singles} {
+	committed := []Entry{{Index: v.Index + 1, Term: 1, Command: TxnCommand(ops)}}
+	rolledBack := []Entry{{Index: v.Index + 1, Term: 1, Command: TxnCommand(append(ops[1:], keyOp(VerbGet, "nothing", "", 0)))}}
+	for name, entries := range map[string][]Entry{"transaction": committed, "rolled back": rolledBack, "commands": singles} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

@@ -17,7 +17,7 @@ func FuzzApply(f *testing.F) {
 	f.Add(DeregisterCommand(catalog.Deregistration{Node: "n"}))
 	f.Add(SetAutopilotCommand(DefaultAutopilot))
 	f.Add(BeginRestoreCommand(7, 100))
-	f.Add(BeginCommand(KindAdmin, 0))
+	f.Add(NewCommandHeader(KindAdmin, 0))
 	f.Add(TxnCommand(someOperations))
 	f.Fuzz(func(t *testing.T, cmd []byte) {
 		m := NewMachine()
@@ -38,7 +38,7 @@ func FuzzApply(f *testing.F) {
 
 // What an older server would call refused, a newer one applies: the replicas
 // would differ.
-var fromTheFuture = [][]byte{
+var commandsFromNewerRelease = [][]byte{
 	{byte(NewestLevel) + 1, byte(kindKV), 0}, // another level
 	{1, 99, 0},                               // another kind
 	{1, byte(kindKV), 1, 99},                 // another operation on keys
@@ -49,8 +49,8 @@ var fromTheFuture = [][]byte{
 	{1, byte(KindTxn), 1, 9, 1, 0, 0},
 }
 
-func TestCommandOfANewerVersionStopsTheServer(t *testing.T) {
-	for _, cmd := range fromTheFuture {
+func TestCommandFromNewerReleaseStopsServer(t *testing.T) {
+	for _, cmd := range commandsFromNewerRelease {
 		m := NewMachine()
 		if _, _, err := m.Apply([]Entry{{Index: 1, Term: 1, Command: cmd}}); !IsNewer(err) || m.View.Index != 0 {
 			t.Errorf("% x: got %v at %d, want to stop before it", cmd, err, m.View.Index)
@@ -60,21 +60,21 @@ func TestCommandOfANewerVersionStopsTheServer(t *testing.T) {
 
 // versionAt finds the version behind a magic in a saved state.
 func versionAt(t *testing.T, state []byte, magic string) *byte {
-	at := bytes.Index(state, []byte(magic))
-	if at < 0 {
+	i := bytes.Index(state, []byte(magic))
+	if i < 0 {
 		t.Fatalf("no %q in the saved state", magic)
 	}
-	return &state[at+len(magic)]
+	return &state[i+len(magic)]
 }
 
 // Servers that know the state restore it: this one must not go on with its own.
-func TestRestoreOfANewerStateStopsTheServer(t *testing.T) {
+func TestRestoringNewerStateStopsServer(t *testing.T) {
 	for _, magic := range []string{viewMagic, "kv", "catalog"} {
-		state := saved(t, NewMachine().View)
+		state := saveState(t, NewMachine().View)
 		*versionAt(t, state, magic) = 99
 		m := NewMachine()
 		var err error
-		for i, cmd := range restoreCommands(7, state, MaxRestorePart) {
+		for i, cmd := range restoreCommands(7, state, MaxRestoreChunk) {
 			_, _, err = m.Apply([]Entry{{Index: uint64(i + 1), Term: 1, Command: cmd}})
 		}
 		if !IsNewer(err) || m.View.Index != 2 {
@@ -85,8 +85,8 @@ func TestRestoreOfANewerStateStopsTheServer(t *testing.T) {
 
 // CheckState sees the first version only, and what it lets pass stops servers that
 // do not know the others. So with a new one of those, viewVersion grows too.
-func TestVersionOfASavedStateStandsForThoseOfItsParts(t *testing.T) {
-	state := saved(t, NewMachine().View)
+func TestViewVersionCoversStoreVersions(t *testing.T) {
+	state := saveState(t, NewMachine().View)
 	got := [3]byte{*versionAt(t, state, viewMagic), *versionAt(t, state, "kv"), *versionAt(t, state, "catalog")}
 	if want := [3]byte{2, 2, 4}; got != want {
 		t.Errorf("got versions %v of the whole, the keys and the catalog, want %v: a new line here has another first number", got, want)
@@ -103,7 +103,7 @@ func TestEntriesOutOfOrderPanic(t *testing.T) {
 	m.Apply([]Entry{{Index: 2, Term: 1}})
 }
 
-func TestViewSurvivesASnapshot(t *testing.T) {
+func TestViewSnapshotRoundTrips(t *testing.T) {
 	m := NewMachine()
 	m.Apply([]Entry{
 		{Index: 1, Term: 1, Command: KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("b")})},
@@ -133,7 +133,7 @@ func TestViewSurvivesASnapshot(t *testing.T) {
 		t.Error(err)
 	}
 	for _, foreign := range []string{"\x81\xa9LastIndex\x0c", "\x00\x00\x00\x02no"} {
-		if err := CheckState(strings.NewReader(foreign)); err != errForeign {
+		if err := CheckState(strings.NewReader(foreign)); err != errUnknownFormat {
 			t.Errorf("what begins with %q: %v", foreign, err)
 		}
 	}

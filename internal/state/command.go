@@ -62,7 +62,7 @@ const MaxCommand = 2 << 20
 
 // KVCommand encodes a change of keys, locks or sessions.
 func KVCommand(c kv.Command) []byte {
-	cmd := kv.AppendCommand(BeginCommand(kindKV, len(c.Key)+len(c.Value)+32, c.Op), c)
+	cmd := kv.AppendCommand(NewCommandHeader(kindKV, len(c.Key)+len(c.Value)+32, c.Op), c)
 	if c.Create != nil && c.Create.Node == "" {
 		raiseLevel(cmd, NodelessLevel)
 	}
@@ -71,7 +71,7 @@ func KVCommand(c kv.Command) []byte {
 
 // CatalogCommand encodes a change of the catalog.
 func CatalogCommand(c catalog.Command) []byte {
-	cmd := catalog.AppendCommand(BeginCommand(KindCatalog, 256, c.Op), c)
+	cmd := catalog.AppendCommand(NewCommandHeader(KindCatalog, 256, c.Op), c)
 	if q := c.Query; q != nil && q.Template.Type == "" && q.Template.RemoveEmptyTags {
 		raiseLevel(cmd, FirstLevel+1) // the first release would refuse what the others store
 	}
@@ -88,11 +88,11 @@ func DeregisterCommand(d catalog.Deregistration) []byte {
 	return CatalogCommand(catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
 }
 
-// BeginCommand returns the header of a command, with room for a payload of
+// NewCommandHeader returns the header of a command, with room for a payload of
 // about size bytes. parts are what may need a higher level than the kind does,
 // such as the operation.
-func BeginCommand(k CommandKind, size int, parts ...any) []byte {
-	level := max(levelOf(k), levelOf(parts...))
+func NewCommandHeader(k CommandKind, size int, features ...any) []byte {
+	level := max(levelOf(k), levelOf(features...))
 	return append(make([]byte, 0, CommandHeader+size), byte(level), byte(k))
 }
 

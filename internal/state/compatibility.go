@@ -23,18 +23,18 @@ const (
 	NewestLevel Level = 4 // this program
 )
 
-// since lists the parts of commands that the first release does not know, with
+// introducedAt lists the parts of commands that the first release does not know, with
 // the level that introduced them. A key is a CommandKind, a kv.Op, a
 // catalog.Op, a Verb, or another operation's typed constant.
-var since = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel}
+var introducedAt = map[any]Level{kindBackup: BackupLevel, kindACL: ACLLevel, backupMerge: MergeLevel}
 
 // levelOf returns the lowest level that knows all these parts of a command.
-func levelOf(parts ...any) Level {
-	need := FirstLevel
-	for _, p := range parts {
-		need = max(need, since[p])
+func levelOf(features ...any) Level {
+	required := FirstLevel
+	for _, f := range features {
+		required = max(required, introducedAt[f])
 	}
-	return need
+	return required
 }
 
 // commandLevel returns the level that a command needs. The command must have a
@@ -43,11 +43,11 @@ func commandLevel(cmd []byte) Level { return Level(cmd[0]) }
 
 // LevelOf returns the level that all of these commands together need.
 func LevelOf(cmds [][]byte) Level {
-	need := FirstLevel
+	required := FirstLevel
 	for _, cmd := range cmds {
-		need = max(need, commandLevel(cmd))
+		required = max(required, commandLevel(cmd))
 	}
-	return need
+	return required
 }
 
 // raiseLevel makes a command need at least that level.

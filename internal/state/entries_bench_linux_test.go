@@ -23,10 +23,10 @@ func BenchmarkLargeEntries(b *testing.B) {
 	}{
 		{"delete 1000000 keys", func() *View { return manyKeys(1_000_000) }, deleteTree("app/")},
 		{"forget 1000000 deletions", func() *View {
-			return next(manyKeys(1_000_000), deleteTree("app/"))
+			return applyBatch(manyKeys(1_000_000), deleteTree("app/"))
 		}, KVCommand(kv.Command{Op: kv.OpReap, CAS: 1 << 40})},
 		{"forget 1000000 deletions of keys that are back", func() *View {
-			return setKeys(next(manyKeys(1_000_000), deleteTree("app/")), 1_000_000)
+			return setKeys(applyBatch(manyKeys(1_000_000), deleteTree("app/")), 1_000_000)
 		}, KVCommand(kv.Command{Op: kv.OpReap, CAS: 1 << 40})},
 		{"forget 100000 single deletions", func() *View {
 			return deleteKeys(manyKeys(many), many)
@@ -54,7 +54,7 @@ func BenchmarkLargeEntries(b *testing.B) {
 			b.ReportAllocs()
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
-			begun := threadTime()
+			start := threadTime()
 			for b.Loop() {
 				m := Machine{View: v, Level: NewestLevel}
 				results, _, err := m.Apply(entry)
@@ -62,7 +62,7 @@ func BenchmarkLargeEntries(b *testing.B) {
 					b.Fatal(results, err)
 				}
 			}
-			b.ReportMetric(float64((threadTime()-begun).Microseconds())/1000/float64(b.N), "cpu-ms/op")
+			b.ReportMetric(float64((threadTime()-start).Microseconds())/1000/float64(b.N), "cpu-ms/op")
 		})
 	}
 }
@@ -87,8 +87,8 @@ func benchKey(i int) string {
 	return fmt.Sprintf("app/%03d/instance/%016x", i%1000, uint64(i)*0x9e3779b97f4a7c15)
 }
 
-// next returns the View after a few more entries.
-func next(v *View, cmds ...[]byte) *View {
+// applyBatch returns the View after a few more entries.
+func applyBatch(v *View, cmds ...[]byte) *View {
 	m := Machine{View: v, Level: NewestLevel}
 	entries := make([]Entry, len(cmds))
 	for i, cmd := range cmds {
@@ -107,14 +107,14 @@ func next(v *View, cmds ...[]byte) *View {
 	return m.View
 }
 
-// each returns the View after so many commands, in batches.
-func each(v *View, n int, cmd func(i int) []byte) *View {
+// applyGenerated returns the View after so many commands, in batches.
+func applyGenerated(v *View, n int, cmd func(i int) []byte) *View {
 	for i := 0; i < n; {
 		var cmds [][]byte
 		for ; i < n && len(cmds) < 64; i++ {
 			cmds = append(cmds, cmd(i))
 		}
-		v = next(v, cmds...)
+		v = applyBatch(v, cmds...)
 	}
 	return v
 }
@@ -123,40 +123,40 @@ func manyKeys(n int) *View { return setKeys(NewMachine().View, n) }
 
 func setKeys(v *View, n int) *View {
 	value := bytes.Repeat([]byte("v"), 100)
-	return each(v, n, func(i int) []byte { return KVCommand(kv.Command{Op: kv.OpSet, Key: benchKey(i), Value: value}) })
+	return applyGenerated(v, n, func(i int) []byte { return KVCommand(kv.Command{Op: kv.OpSet, Key: benchKey(i), Value: value}) })
 }
 
 func deleteKeys(v *View, n int) *View {
-	return each(v, n, func(i int) []byte { return KVCommand(kv.Command{Op: kv.OpDelete, Key: benchKey(i)}) })
+	return applyGenerated(v, n, func(i int) []byte { return KVCommand(kv.Command{Op: kv.OpDelete, Key: benchKey(i)}) })
 }
 
-func register(v *View) *View {
-	return next(v, CatalogCommand(catalog.Command{Op: catalog.OpRegister, Registration: catalog.Registration{
+func registerBenchNode(v *View) *View {
+	return applyBatch(v, CatalogCommand(catalog.Command{Op: catalog.OpRegister, Registration: catalog.Registration{
 		Node: benchNode, Checks: []catalog.Check{{CheckID: catalog.SerfHealth, Status: catalog.Passing}},
 	}}))
 }
 
-func session(id string, behavior kv.Behavior) []byte {
+func benchSessionCommand(id string, behavior kv.Behavior) []byte {
 	return KVCommand(kv.Command{Op: kv.OpSessionCreate, Create: &kv.Session{
 		ID: id, Node: benchNode.Node, Behavior: behavior, LockDelay: 15 * time.Second, NodeChecks: []string{catalog.SerfHealth},
 	}})
 }
 
 func manyLocks(behavior kv.Behavior, n int) *View {
-	v := next(register(NewMachine().View), session("s", behavior))
-	return each(v, n, func(i int) []byte {
+	v := applyBatch(registerBenchNode(NewMachine().View), benchSessionCommand("s", behavior))
+	return applyGenerated(v, n, func(i int) []byte {
 		return KVCommand(kv.Command{Op: kv.OpAcquire, Key: benchKey(i), Session: "s"})
 	})
 }
 
 func manySessions(n int) *View {
-	return each(register(NewMachine().View), n, func(i int) []byte {
-		return session(fmt.Sprintf("%08x-%016x", i, uint64(i)*0x9e3779b97f4a7c15), kv.BehaviorRelease)
+	return applyGenerated(registerBenchNode(NewMachine().View), n, func(i int) []byte {
+		return benchSessionCommand(fmt.Sprintf("%08x-%016x", i, uint64(i)*0x9e3779b97f4a7c15), kv.BehaviorRelease)
 	})
 }
 
 func manyServices(n int) *View {
-	return each(register(NewMachine().View), n, func(i int) []byte {
+	return applyGenerated(registerBenchNode(NewMachine().View), n, func(i int) []byte {
 		id := fmt.Sprintf("web-%d", i)
 		return CatalogCommand(catalog.Command{Op: catalog.OpRegister, Registration: catalog.Registration{
 			Node: benchNode, SkipNodeUpdate: true,
@@ -178,15 +178,15 @@ func BenchmarkChores(b *testing.B) {
 			b.Fatal(err)
 		}
 		notify()
-		measure := func(what string, left func() bool, slice func()) {
-			n, begun := 0, threadTime()
-			for ; left(); n++ {
-				slice()
+		measure := func(name string, hasWork func() bool, runSlice func()) {
+			n, start := 0, threadTime()
+			for ; hasWork(); n++ {
+				runSlice()
 			}
-			b.ReportMetric(float64((threadTime()-begun).Microseconds())/1000/float64(n), what+"-cpu-ms/slice")
-			b.ReportMetric(float64(n), what+"-slices")
+			b.ReportMetric(float64((threadTime()-start).Microseconds())/1000/float64(n), name+"-cpu-ms/slice")
+			b.ReportMetric(float64(n), name+"-slices")
 		}
-		measure("wake", func() bool { return len(m.Waking) > 0 }, m.WakeSome)
+		measure("wake", func() bool { return len(m.PendingWakeups) > 0 }, m.WakeSome)
 		measure("tidy", func() bool { return m.View.KV.Untidy() }, m.Tidy)
 	}
 }

@@ -11,18 +11,18 @@ import (
 // same log have the same hash, even if one of them began from a snapshot. It
 // takes time in proportion to the state.
 func (v *View) Hash() uint64 {
-	sum := fnv.New64a()
-	head := wire.AppendUvarint(wire.AppendUvarint(nil, v.Index), v.Ahead)
+	h := fnv.New64a()
+	head := wire.AppendUvarint(wire.AppendUvarint(nil, v.Index), v.IndexOffset)
 	head = wire.AppendUvarint(head, v.Term)
 	head = wire.AppendUvarint(head, v.Autopilot.CreateIndex)
 	head = wire.AppendUvarint(head, v.Autopilot.ModifyIndex)
 	head = appendAutopilotConfig(head, v.Autopilot.Config)
 	head = binary.BigEndian.AppendUint64(head, v.KV.Hash())
 	head = binary.BigEndian.AppendUint64(head, v.Catalog.Hash())
-	sum.Write(head)
-	v.Upload.save(sum) // a hash takes all that is written
+	h.Write(head)
+	v.Upload.save(h) // a hash takes all that is written
 	if v.ACL.Used() {
-		v.ACL.Save(sum)
+		v.ACL.Save(h)
 	}
-	return sum.Sum64()
+	return h.Sum64()
 }

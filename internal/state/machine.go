@@ -17,12 +17,12 @@ type Machine struct {
 	Loaded LoadedBackup
 
 	// These gather what Apply did, until the caller takes and resets them.
-	Restored bool        // a saved state has replaced the state
-	Begun    []kv.Timer  // session TTLs and lock-delays that began
-	Replaced []*kv.State // call AbandonKeys on each, on another goroutine
+	Restored      bool        // a saved state has replaced the state
+	StartedTimers []kv.Timer  // session TTLs and lock-delays that began
+	Replaced      []*kv.State // call AbandonKeys on each, on another goroutine
 
-	Waking []*kv.Txn // transactions that deleted very many keys, and have waiters left to wake
-	batch  batch     // the last one, kept to reuse its memory
+	PendingWakeups []*kv.Txn // transactions that deleted very many keys, and have waiters left to wake
+	batch          batch     // the last one, kept to reuse its memory
 }
 
 // NewMachine returns a machine with an empty state.
@@ -40,63 +40,63 @@ type Entry struct {
 // or nothing of it.
 type batch struct {
 	stores
-	most      Level // the highest level that this server understands
-	level     Level // the highest level of a command so far
-	autopilot Autopilot
-	acl       *acl.State
-	upload    *Upload
-	backup    *Backup
-	loaded    LoadedBackup
-	ahead     uint64
-	replaced  []*kv.State
-	restored  bool
-	results   []Result
+	maxLevel    Level // the highest level that this server understands
+	level       Level // the highest level of a command so far
+	autopilot   Autopilot
+	acl         *acl.State
+	upload      *Upload
+	backup      *Backup
+	loaded      LoadedBackup
+	indexOffset uint64
+	replaced    []*kv.State
+	restored    bool
+	results     []Result
 }
 
 // stores are the two stores while they change. A store's transaction begins
 // with the first command for it, so that a store without changes costs nothing.
 type stores struct {
-	keys    *kv.State // before the open transaction
-	nodes   *catalog.State
-	kv      *kv.Txn // the open transaction, or nil
-	catalog *catalog.Txn
-	settled settled
-	begun   []kv.Timer
+	keys          *kv.State // before the open transaction
+	nodes         *catalog.State
+	kv            *kv.Txn // the open transaction, or nil
+	catalog       *catalog.Txn
+	committed     notifiers
+	startedTimers []kv.Timer
 }
 
-// settled are committed transactions, in order.
-type settled []interface{ Notify() }
+// notifiers are committed transactions, in order.
+type notifiers []interface{ Notify() }
 
-// onKeys returns the open transaction on the keys, or begins one.
-func (s *stores) onKeys() *kv.Txn {
+// kvTxn returns the open transaction on the keys, or begins one.
+func (s *stores) kvTxn() *kv.Txn {
 	if s.kv == nil {
 		s.kv = s.keys.Txn()
 	}
 	return s.kv
 }
 
-// onNodes returns the open transaction on the catalog, or begins one.
-func (s *stores) onNodes() *catalog.Txn {
+// catalogTxn returns the open transaction on the catalog, or begins one.
+func (s *stores) catalogTxn() *catalog.Txn {
 	if s.catalog == nil {
 		s.catalog = s.nodes.Txn()
 	}
 	return s.catalog
 }
 
-// settle commits the open transactions. A later drop does not undo them.
-func (s *stores) settle() {
+// commit commits the open transactions. A later drop does not undo them.
+func (s *stores) commit() {
 	if s.kv != nil {
-		s.keys, s.settled = s.kv.Commit(), append(s.settled, s.kv)
-		s.begun = append(s.begun, s.kv.Begun()...)
+		s.keys, s.committed = s.kv.Commit(), append(s.committed, s.kv)
+		s.startedTimers = append(s.startedTimers, s.kv.Begun()...)
 	}
 	if s.catalog != nil {
-		s.nodes, s.settled = s.catalog.Commit(), append(s.settled, s.catalog)
+		s.nodes, s.committed = s.catalog.Commit(), append(s.committed, s.catalog)
 	}
-	s.drop()
+	s.rollback()
 }
 
-// drop undoes everything since the last settle.
-func (s *stores) drop() { s.kv, s.catalog = nil, nil }
+// rollback undoes everything since the last settle.
+func (s *stores) rollback() { s.kv, s.catalog = nil, nil }
 
 // Apply runs the commands of entries in order, and returns their results and a
 // function that wakes the watchers. The caller publishes the new View before it
@@ -111,9 +111,9 @@ func (s *stores) drop() { s.kv, s.catalog = nil, nil }
 func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err error) {
 	b := &m.batch
 	*b = batch{
-		stores: stores{keys: m.View.KV, nodes: m.View.Catalog, settled: b.settled[:0]},
-		most:   m.Level, level: m.View.Level, acl: m.View.ACL,
-		autopilot: m.View.Autopilot, upload: m.View.Upload, backup: m.View.Backup, loaded: m.Loaded, ahead: m.View.Ahead,
+		stores:   stores{keys: m.View.KV, nodes: m.View.Catalog, committed: b.committed[:0]},
+		maxLevel: m.Level, level: m.View.Level, acl: m.View.ACL,
+		autopilot: m.View.Autopilot, upload: m.View.Upload, backup: m.View.Backup, loaded: m.Loaded, indexOffset: m.View.IndexOffset,
 		results: b.results[:0],
 	}
 	index, term := m.View.Index, m.View.Term
@@ -121,13 +121,13 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 		if e.Index != index+1 {
 			panic(fmt.Sprintf("server: apply entry %d after %d: entries must come in log order, each once", e.Index, index))
 		}
-		if b.needs(e) {
+		if b.needsLoadedBackup(e) {
 			break
 		}
 		index, term = e.Index, e.Term
 		res := Result{OK: true}
 		if e.Command != nil {
-			ok, data, err := b.run(index+b.ahead, e.Command)
+			ok, data, err := b.apply(index+b.indexOffset, e.Command)
 			if IsNewer(err) {
 				return nil, nil, fmt.Errorf("server: apply log entry %d: %w", index, err)
 			}
@@ -136,12 +136,12 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 				res.Err = err.Error()
 			}
 		}
-		res.Index = index + b.ahead
+		res.Index = index + b.indexOffset
 		b.results = append(b.results, res)
 	}
-	b.settle()
+	b.commit()
 	m.View = &View{
-		Index: index, Ahead: b.ahead, Term: term, Level: b.level, KV: b.keys, Catalog: b.nodes, Autopilot: b.autopilot,
+		Index: index, IndexOffset: b.indexOffset, Term: term, Level: b.level, KV: b.keys, Catalog: b.nodes, Autopilot: b.autopilot,
 		ACL: b.acl, Upload: b.upload, Backup: b.backup,
 	}
 	if b.backup != m.Loaded.Backup {
@@ -149,14 +149,14 @@ func (m *Machine) Apply(entries []Entry) (results []Result, notify func(), err e
 	}
 	m.Restored = m.Restored || b.restored
 	m.Replaced = append(m.Replaced, b.replaced...)
-	m.Begun = append(m.Begun, b.begun...)
+	m.StartedTimers = append(m.StartedTimers, b.startedTimers...)
 	return b.results, m.notify, nil
 }
 
-// run runs one command. ok is false if its condition did not hold; data is the
+// apply runs one command. ok is false if its condition did not hold; data is the
 // Data of its Result.
-func (b *batch) run(index uint64, cmd []byte) (ok bool, data []byte, err error) {
-	kind, payload, err := SplitCommand(cmd, b.most)
+func (b *batch) apply(index uint64, cmd []byte) (ok bool, data []byte, err error) {
+	kind, payload, err := SplitCommand(cmd, b.maxLevel)
 	if err != nil {
 		return false, nil, err
 	}
@@ -168,36 +168,36 @@ func (b *batch) run(index uint64, cmd []byte) (ok bool, data []byte, err error) 
 		if err != nil {
 			return false, nil, err
 		}
-		out := b.transact(index, ops)
+		out := b.applyTxn(index, ops)
 		return len(out.Errors) == 0, AppendOutcome(nil, out), nil
 	}
 	if kind == kindACL {
-		data, err = b.changeACL(index, payload)
+		data, err = b.applyACL(index, payload)
 		return true, data, err
 	}
 	if kind == kindBackup {
-		data, err = b.changeBackup(index, payload)
+		data, err = b.applyBackup(index, payload)
 		return true, data, err
 	}
-	ok, err = b.runOne(index, kind, payload)
+	ok, err = b.applyWithoutData(index, kind, payload)
 	return ok, nil, err
 }
 
-// runOne runs a command whose Result has no Data.
-func (b *batch) runOne(index uint64, kind CommandKind, payload []byte) (ok bool, err error) {
+// applyWithoutData runs a command whose Result has no Data.
+func (b *batch) applyWithoutData(index uint64, kind CommandKind, payload []byte) (ok bool, err error) {
 	switch kind {
 	case kindKV:
 		c, err := kv.DecodeCommand(payload)
 		if err != nil {
 			return false, err
 		}
-		return b.changeKeys(index, c)
+		return b.applyKV(index, c)
 	case KindCatalog:
 		c, err := catalog.DecodeCommand(payload)
 		if err != nil {
 			return false, err
 		}
-		err = b.changeNodes(index, c)
+		err = b.applyCatalog(index, c)
 		if errors.Is(err, catalog.ErrNoQuery) {
 			return false, nil
 		}
@@ -229,14 +229,14 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 	results, _, err := m.Apply(entry)
 	if err == nil && len(results) == 0 {
 		m.Loaded = LoadedBackup{Backup: v.Backup}
-		m.Loaded.View, m.Loaded.Err = v.Backup.Load(v.Backup.Read())
+		m.Loaded.View, m.Loaded.Err = v.Backup.Load(v.Backup.NewReader())
 		results, _, err = m.Apply(entry)
 	}
 	if err != nil {
 		return nil, Result{}, nil, err
 	}
 	return m.View, results[0], func() {
-		for m.notify(); len(m.Waking) > 0; {
+		for m.notify(); len(m.PendingWakeups) > 0; {
 			m.WakeSome()
 		}
 		for _, s := range m.Replaced {
@@ -248,32 +248,32 @@ func (v *View) Apply(cmd []byte) (next *View, res Result, notify func(), err err
 // The amount of work that one call of WakeSome or Tidy does after a large
 // deletion.
 const (
-	WakeSlice = 16384 // deleted keys whose watchers are woken
-	tidySlice = 512   // deleted entries whose memory is released
+	WakeBatchSize = 16384 // deleted keys whose watchers are woken
+	tidyBatchSize = 512   // deleted entries whose memory is released
 )
 
 // notify wakes everybody who waited for a change of the last batch. After a
 // very large deletion it leaves some of them to WakeSome.
 func (m *Machine) notify() {
-	for _, txn := range m.batch.settled {
+	for _, txn := range m.batch.committed {
 		if keys, ok := txn.(*kv.Txn); !ok {
 			txn.Notify()
-		} else if !keys.NotifySome(WakeSlice) {
-			m.Waking = append(m.Waking, keys)
+		} else if !keys.NotifySome(WakeBatchSize) {
+			m.PendingWakeups = append(m.PendingWakeups, keys)
 		}
 	}
 }
 
 // WakeSome wakes some of the waiters that notify has left.
 func (m *Machine) WakeSome() {
-	if m.Waking[0].NotifySome(WakeSlice) {
-		m.Waking = m.Waking[1:]
+	if m.PendingWakeups[0].NotifySome(WakeBatchSize) {
+		m.PendingWakeups = m.PendingWakeups[1:]
 	}
 }
 
 // Tidy releases the memory of some deleted entries.
 func (m *Machine) Tidy() {
 	v := *m.View
-	v.KV = v.KV.Tidy(tidySlice)
+	v.KV = v.KV.Tidy(tidyBatchSize)
 	m.View = &v
 }

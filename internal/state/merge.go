@@ -37,41 +37,41 @@ type Target struct {
 //
 // What belonged to an owner that is gone, or to another datacenter, is left out.
 // The notes list both kinds.
-func MergeBackupCommand(id uint64, to Target) []byte {
-	c := restoreCommand{op: backupMerge, id: id, data: []byte(to.Datacenter)}
-	if to.Secondary {
+func MergeBackupCommand(id uint64, target Target) []byte {
+	c := restoreCommand{op: backupMerge, id: id, data: []byte(target.Datacenter)}
+	if target.Secondary {
 		c.number = 1
 	}
-	return appendRestore(kindBackup, c)
+	return encodeRestore(kindBackup, c)
 }
 
 // merge is a MergeBackupCommand while it is applied.
 type merge struct {
 	*batch
-	at     uint64 // the index of the restored state
-	saved  *View
-	to     Target
-	report Report
+	restoreIndex uint64 // the index of the restored state
+	saved        *View
+	target       Target
+	report       Report
 }
 
 // mergeBackup applies a MergeBackupCommand at index. The new state gets the index at.
-func (b *batch) mergeBackup(index, at uint64, saved *View, to Target) (notes []byte, err error) {
-	m := merge{b, at, saved, to, Report{}}
-	b.settle() // the earlier commands of this batch, so that an error leaves no trace
+func (b *batch) mergeBackup(index, restoreIndex uint64, saved *View, target Target) (notes []byte, err error) {
+	m := merge{b, restoreIndex, saved, target, Report{}}
+	b.commit() // the earlier commands of this batch, so that an error leaves no trace
 	if err := errors.Join(m.mergeQueries(), m.mergeNodes()); err != nil {
-		b.drop()
+		b.rollback()
 		return nil, fmt.Errorf("restore: %w", err)
 	}
-	b.settle()
+	b.commit()
 	m.reportSessions()
-	b.replaceKeys(b.keys.Merge(at, saved.KV, m.report.Add))
+	b.replaceKeys(b.keys.Merge(restoreIndex, saved.KV, m.report.Add))
 	if saved.Autopilot.ModifyIndex == 0 && b.autopilot.ModifyIndex > 0 {
 		m.report.Add("", "autopilot configuration kept: the backup has none")
 	}
-	from := datacenterOf(saved.Catalog)
-	place := acl.Place{Secondary: to.Secondary, Moved: from != "" && !strings.EqualFold(from, to.Datacenter)}
-	b.replaceACL(b.acl.Merge(at, saved.ACL, place, m.report.Add))
-	b.finishRestore(index, at, saved)
+	sourceDC := datacenterOf(saved.Catalog)
+	place := acl.RestoreTarget{Secondary: target.Secondary, Moved: sourceDC != "" && !strings.EqualFold(sourceDC, target.Datacenter)}
+	b.replaceACL(b.acl.Merge(restoreIndex, saved.ACL, place, m.report.Add))
+	b.finishRestore(index, restoreIndex, saved)
 	return json.Marshal(m.report.Notes())
 }
 
@@ -92,46 +92,46 @@ func datacenterOf(s *catalog.State) (name string) {
 
 // reportSessions notes the sessions that only one of the two states has.
 func (m *merge) reportSessions() {
-	missing := func(from, in *kv.State, what string) {
+	reportMissing := func(from, to *kv.State, reason string) {
 		all, _ := from.Sessions(nil)
-		for _, x := range all {
-			if other, _ := in.Session(x.ID, nil); other == nil {
-				m.report.Add(x.Name, what)
+		for _, sess := range all {
+			if other, _ := to.Session(sess.ID, nil); other == nil {
+				m.report.Add(sess.Name, reason)
 			}
 		}
 	}
-	missing(m.saved.KV, m.keys, "session left out: it has ended, or belongs to another cluster")
-	missing(m.keys, m.saved.KV, "session kept: it is live, and not in the backup")
+	reportMissing(m.saved.KV, m.keys, "session left out: it has ended, or belongs to another cluster")
+	reportMissing(m.keys, m.saved.KV, "session kept: it is live, and not in the backup")
 }
 
 // mergeQueries restores the prepared queries, except for those of sessions.
 func (m *merge) mergeQueries() error {
-	now, then := m.nodes, m.saved.Catalog
+	current, backup := m.nodes, m.saved.Catalog
 	name := func(q *catalog.Query) string {
 		if q.Name == "" {
 			return q.ID
 		}
 		return q.Name
 	}
-	present, _ := now.Queries(nil)
+	present, _ := current.Queries(nil)
 	for _, q := range present {
-		if old, _ := then.Query(q.ID, nil); q.Session != "" && (old == nil || !sameQuery(*old, *q)) {
+		if old, _ := backup.Query(q.ID, nil); q.Session != "" && (old == nil || !sameQuery(*old, *q)) {
 			m.report.Add(name(q), "prepared query kept: a live session owns it")
 		}
 	}
-	goes := func(q *catalog.Query) bool { return q.Session == "" }
-	comes := func(q *catalog.Query) bool {
-		here, _ := now.Query(q.ID, nil)
-		return (here == nil || here.ID != q.ID || goes(here)) && (q.Session == "" || m.onKeys().HasSession(q.Session))
+	shouldRemove := func(q *catalog.Query) bool { return q.Session == "" }
+	shouldRestore := func(q *catalog.Query) bool {
+		existing, _ := current.Query(q.ID, nil)
+		return (existing == nil || existing.ID != q.ID || shouldRemove(existing)) && (q.Session == "" || m.kvTxn().HasSession(q.Session))
 	}
-	saved, _ := then.Queries(nil)
+	saved, _ := backup.Queries(nil)
 	for _, q := range saved {
-		if q.Session != "" && !m.onKeys().HasSession(q.Session) {
+		if q.Session != "" && !m.kvTxn().HasSession(q.Session) {
 			m.report.Add(name(q), "prepared query left out: its session has ended")
 		}
 	}
-	for _, c := range queryChanges(now, then, goes, comes) {
-		switch err := m.changeNodes(m.at, c); {
+	for _, c := range queryChanges(current, backup, shouldRemove, shouldRestore) {
+		switch err := m.applyCatalog(m.restoreIndex, c); {
 		case err != nil && c.Op == catalog.OpCreateQuery:
 			m.report.Add(name(c.Query), "prepared query left out: it conflicts with a query of a live session")
 		case err != nil:
@@ -143,13 +143,13 @@ func (m *merge) mergeQueries() error {
 
 // mergeNodes restores the external nodes, without ending a session.
 func (m *merge) mergeNodes() error {
-	now, then := m.nodes, m.saved.Catalog
+	current, backup := m.nodes, m.saved.Catalog
 	kept := nodeSet{}
-	present, _ := now.Nodes(nil)
+	present, _ := current.Nodes(nil)
 	for _, n := range present {
 		switch {
-		case !external(now, n):
-			if kept.add(n); !sameServices(now, then, n.Node) {
+		case !isExternal(current, n):
+			if kept.add(n); !sameServices(current, backup, n.Node) {
 				m.report.Add(n.Node, "node kept with its present services: its agent owns it")
 			}
 		case m.endsSession(n):
@@ -157,22 +157,22 @@ func (m *merge) mergeNodes() error {
 			m.report.Add(n.Node, "external node kept with its services and checks: a live session depends on it")
 		}
 	}
-	saved, _ := then.Nodes(nil)
+	saved, _ := backup.Nodes(nil)
 	for _, n := range saved {
-		switch here, _ := now.Node(n.Node, nil); {
-		case external(then, n) && kept.has(n):
+		switch existing, _ := current.Node(n.Node, nil); {
+		case isExternal(backup, n) && kept.has(n):
 			m.report.Add(n.Node, "node left out: a node that is kept has its name or ID")
-		case !external(then, n) && (here == nil || external(now, here)):
+		case !isExternal(backup, n) && (existing == nil || isExternal(current, existing)):
 			m.report.Add(n.Node, "node left out with its services: its agent registers them when it joins")
 		}
 	}
-	goes := func(n *catalog.Node) bool { return !kept.has(n) }
-	comes := func(n *catalog.Node) bool { return external(then, n) && !kept.has(n) }
-	for _, c := range catalogChanges(now, then, goes, comes) {
-		if n := &c.Registration.Node; n.Datacenter != "" && m.to.Datacenter != "" {
-			n.Datacenter = m.to.Datacenter
+	shouldRemove := func(n *catalog.Node) bool { return !kept.has(n) }
+	shouldRestore := func(n *catalog.Node) bool { return isExternal(backup, n) && !kept.has(n) }
+	for _, c := range catalogChanges(current, backup, shouldRemove, shouldRestore) {
+		if n := &c.Registration.Node; n.Datacenter != "" && m.target.Datacenter != "" {
+			n.Datacenter = m.target.Datacenter
 		}
-		if err := m.changeNodes(m.at, c); err != nil {
+		if err := m.applyCatalog(m.restoreIndex, c); err != nil {
 			return err
 		}
 	}
@@ -181,15 +181,15 @@ func (m *merge) mergeNodes() error {
 
 // endsSession reports whether restoring an external node would end one of its sessions.
 func (m *merge) endsSession(n *catalog.Node) bool {
-	then := m.saved.Catalog
-	old, _ := then.Node(n.Node, nil)
-	fails := func(id string) bool {
-		c := then.Check(n.Node, id)
+	backup := m.saved.Catalog
+	old, _ := backup.Node(n.Node, nil)
+	wouldInvalidate := func(id string) bool {
+		c := backup.Check(n.Node, id)
 		return c == nil || c.Status == catalog.Critical || c.ServiceID != m.nodes.Check(n.Node, id).ServiceID
 	}
 	sessions, _ := m.keys.NodeSessions(n.Node, nil)
-	return slices.ContainsFunc(sessions, func(x *kv.Session) bool {
-		return old == nil || old.ID != n.ID || !external(then, old) || slices.ContainsFunc(x.Checks(), fails)
+	return slices.ContainsFunc(sessions, func(sess *kv.Session) bool {
+		return old == nil || old.ID != n.ID || !isExternal(backup, old) || slices.ContainsFunc(sess.Checks(), wouldInvalidate)
 	})
 }
 
@@ -211,9 +211,9 @@ func sameServices(a, b *catalog.State, node string) bool {
 		s.CreateIndex, s.ModifyIndex = 0, 0
 		return RegisterCommand(catalog.Registration{Service: &s})
 	}
-	inA, ofA, _ := a.NodeServices(node, nil)
-	inB, ofB, _ := b.NodeServices(node, nil)
-	return inA != nil && inB != nil && slices.EqualFunc(ofA, ofB, func(x, y *catalog.Service) bool {
+	nodeA, servicesA, _ := a.NodeServices(node, nil)
+	nodeB, servicesB, _ := b.NodeServices(node, nil)
+	return nodeA != nil && nodeB != nil && slices.EqualFunc(servicesA, servicesB, func(x, y *catalog.Service) bool {
 		return bytes.Equal(encode(*x), encode(*y))
 	})
 }

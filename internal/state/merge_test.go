@@ -10,11 +10,11 @@ import (
 	"praetor/kv"
 )
 
-// merged restores then into now, and returns the result with its report.
-func merged(t *testing.T, now, then *View) (v *View, report []string) {
+// restoreWithMerge restores then into now, and returns the result with its report.
+func restoreWithMerge(t *testing.T, current, backup *View) (v *View, report []string) {
 	t.Helper()
-	cmds := backupCommands(7, saved(t, then), 100)
-	v, res, _, err := runAll(t, now, cmds[:len(cmds)-1]...).Apply(MergeBackupCommand(7, Target{Datacenter: "here"}))
+	cmds := backupCommands(7, saveState(t, backup), 100)
+	v, res, _, err := runAll(t, current, cmds[:len(cmds)-1]...).Apply(MergeBackupCommand(7, Target{Datacenter: "here"}))
 	var notes []Note
 	if err != nil || !res.OK || json.Unmarshal(res.Data, &notes) != nil || v.Level != MergeLevel {
 		t.Fatalf("%+v, %v", res, err)
@@ -26,7 +26,7 @@ func merged(t *testing.T, now, then *View) (v *View, report []string) {
 	return v, report
 }
 
-func TestARestoreKeepsWhatSessionsUseAndReportsIt(t *testing.T) {
+func TestMergeKeepsAndReportsDataUsedBySessions(t *testing.T) {
 	node := func(name, check, status string) []byte {
 		return RegisterCommand(catalog.Registration{
 			Node:   catalog.Node{Node: name, Address: "10.0.0.1", Datacenter: "there"},
@@ -46,16 +46,16 @@ func TestARestoreKeepsWhatSessionsUseAndReportsIt(t *testing.T) {
 		q := &catalog.Query{ID: "00000000-0000-0000-0000-00000000000" + id, Name: name, Session: session, Service: catalog.ServiceQuery{Service: "db"}}
 		return CatalogCommand(catalog.Command{Op: catalog.OpCreateQuery, Query: q})
 	}
-	then := runAll(t, NewMachine().View,
+	backup := runAll(t, NewMachine().View,
 		node("gone", catalog.SerfHealth, catalog.Passing), node("ext", "up", catalog.Passing), node("db", "up", catalog.Critical),
 		session("old", "ext"), lock("leader", "old"), lock("free", "old"), set("sem/.lock", "old"), set("idle/.lock", "old"),
 		query("1", "of-old", "old"), query("2", "primary", ""))
-	now := runAll(t, NewMachine().View,
+	current := runAll(t, NewMachine().View,
 		node("agent", catalog.SerfHealth, catalog.Passing), node("db", "up", catalog.Passing),
 		session("new", "db"), lock("leader", "new"), lock("sem/new", "new"), set("sem/.lock", "new"), set("idle/.lock", "new"),
 		query("3", "primary", "new"))
 
-	v, report := merged(t, now, then)
+	v, report := restoreWithMerge(t, current, backup)
 	for key, want := range map[string]string{"leader": "new", "sem/new": "new", "sem/.lock": "new", "free": "old", "idle/.lock": "old"} {
 		if e, _ := v.KV.Get(key, nil); e == nil || string(e.Value) != want {
 			t.Errorf("%s is %+v, want the value %q", key, e, want)
@@ -83,7 +83,7 @@ func TestARestoreKeepsWhatSessionsUseAndReportsIt(t *testing.T) {
 	}, report); d != "" {
 		t.Error(d)
 	}
-	if _, report := merged(t, v, v); report != nil {
+	if _, report := restoreWithMerge(t, v, v); report != nil {
 		t.Errorf("a restore of the present state reports %q", report)
 	}
 }

@@ -45,7 +45,7 @@ type restoreOp byte
 
 const (
 	restoreBegin  restoreOp = 1
-	restorePart   restoreOp = 2
+	restoreChunk  restoreOp = 2
 	restoreCommit restoreOp = 3
 	restoreAbort  restoreOp = 4
 )
@@ -54,44 +54,44 @@ const (
 // The last entry blocks a server for about a second per 100 MB, so a large
 // restore may cost the leader its leadership, but no more.
 const (
-	MaxRestore     = 256 << 20 // the whole saved state
-	MaxRestorePart = 1 << 20   // one part
+	MaxRestore      = 256 << 20 // the whole saved state
+	MaxRestoreChunk = 1 << 20   // one part
 )
 
 // BeginRestoreCommand encodes the start of an upload of size bytes.
 func BeginRestoreCommand(id, size uint64) []byte {
-	return appendRestore(kindRestore, restoreCommand{op: restoreBegin, id: id, number: size})
+	return encodeRestore(kindRestore, restoreCommand{op: restoreBegin, id: id, number: size})
 }
 
-// RestorePartCommand encodes the next part, which has at most MaxRestorePart
+// RestoreChunkCommand encodes the next part, which has at most MaxRestoreChunk
 // bytes.
-func RestorePartCommand(id, offset uint64, data []byte) []byte {
-	return appendRestore(kindRestore, restoreCommand{op: restorePart, id: id, number: offset, data: data})
+func RestoreChunkCommand(id, offset uint64, data []byte) []byte {
+	return encodeRestore(kindRestore, restoreCommand{op: restoreChunk, id: id, number: offset, data: data})
 }
 
 // CommitRestoreCommand encodes the order to restore the upload if it has that
 // checksum.
-func CommitRestoreCommand(id uint64, sum [sha256.Size]byte) []byte {
-	return appendRestore(kindRestore, restoreCommand{op: restoreCommit, id: id, data: sum[:]})
+func CommitRestoreCommand(id uint64, checksum [sha256.Size]byte) []byte {
+	return encodeRestore(kindRestore, restoreCommand{op: restoreCommit, id: id, data: checksum[:]})
 }
 
 // AbortRestoreCommand encodes the order to forget an upload.
 func AbortRestoreCommand(id uint64) []byte {
-	return appendRestore(kindRestore, restoreCommand{op: restoreAbort, id: id})
+	return encodeRestore(kindRestore, restoreCommand{op: restoreAbort, id: id})
 }
 
-// appendRestore encodes a whole command:
+// encodeRestore encodes a whole command:
 //
 //	| level | kind | op byte | id uv | number uv | data, with its length |
-func appendRestore(kind CommandKind, c restoreCommand) []byte {
-	b := append(BeginCommand(kind, len(c.data)+32, c.op), byte(c.op))
+func encodeRestore(kind CommandKind, c restoreCommand) []byte {
+	b := append(NewCommandHeader(kind, len(c.data)+32, c.op), byte(c.op))
 	b = wire.AppendUvarint(wire.AppendUvarint(b, c.id), c.number)
 	return wire.AppendBytes(b, c.data)
 }
 
 func decodeRestore(kind CommandKind, b []byte) (restoreCommand, error) {
 	r := wire.NewReader(b)
-	c := restoreCommand{op: restoreOp(r.Byte()), id: r.Uvarint(), number: r.Uvarint(), data: r.Bytes(MaxRestorePart)}
+	c := restoreCommand{op: restoreOp(r.Byte()), id: r.Uvarint(), number: r.Uvarint(), data: r.Bytes(MaxRestoreChunk)}
 	known := c.op >= restoreBegin && c.op <= restoreAbort || kind == kindBackup && c.op == backupMerge
 	if !known || c.id == 0 {
 		r.Fail(wire.ErrValue)
@@ -105,14 +105,14 @@ func decodeRestore(kind CommandKind, b []byte) (restoreCommand, error) {
 // Upload is a saved state of which some parts have arrived. It never changes:
 // each part makes a new Upload.
 type Upload struct {
-	ID    uint64
-	size  uint64
-	got   uint64
-	parts [][]byte
+	ID       uint64
+	size     uint64
+	received uint64
+	chunks   [][]byte
 }
 
-// run returns the upload after a command. Commits are handled by batch.restore.
-func (u *Upload) run(c restoreCommand) (*Upload, error) {
+// apply returns the upload after a command. Commits are handled by batch.restore.
+func (u *Upload) apply(c restoreCommand) (*Upload, error) {
 	if c.op == restoreBegin {
 		if c.number > MaxRestore {
 			return u, fmt.Errorf("restore: the state has %d bytes, at most %d are taken", c.number, MaxRestore)
@@ -124,25 +124,25 @@ func (u *Upload) run(c restoreCommand) (*Upload, error) {
 		return u, errors.New("restore: another restore has begun since, or this one was given up; begin again")
 	case c.op == restoreAbort:
 		return nil, nil
-	case c.number != u.got || len(c.data) == 0 || uint64(len(c.data)) > u.size-u.got:
-		return u, fmt.Errorf("restore: a part of %d bytes at %d, where %d of %d are there; begin again", len(c.data), c.number, u.got, u.size)
+	case c.number != u.received || len(c.data) == 0 || uint64(len(c.data)) > u.size-u.received:
+		return u, fmt.Errorf("restore: a part of %d bytes at %d, where %d of %d are there; begin again", len(c.data), c.number, u.received, u.size)
 	}
-	next := &Upload{ID: u.ID, size: u.size, got: u.got + uint64(len(c.data))}
-	next.parts = append(slices.Clip(u.parts), c.data)
+	next := &Upload{ID: u.ID, size: u.size, received: u.received + uint64(len(c.data))}
+	next.chunks = append(slices.Clip(u.chunks), c.data)
 	return next, nil
 }
 
 // load returns the uploaded state if it is complete and has the checksum.
-func (u *Upload) load(sum []byte) (*View, error) {
-	if u.got != u.size {
-		return nil, fmt.Errorf("restore: %d of %d bytes have arrived; begin again", u.got, u.size)
+func (u *Upload) load(checksum []byte) (*View, error) {
+	if u.received != u.size {
+		return nil, fmt.Errorf("restore: %d of %d bytes have arrived; begin again", u.received, u.size)
 	}
-	hash, src := sha256.New(), make([]io.Reader, len(u.parts))
-	for i, p := range u.parts {
-		hash.Write(p)
-		src[i] = bytes.NewReader(p)
+	hash, src := sha256.New(), make([]io.Reader, len(u.chunks))
+	for i, chunk := range u.chunks {
+		hash.Write(chunk)
+		src[i] = bytes.NewReader(chunk)
 	}
-	if !bytes.Equal(hash.Sum(nil), sum) {
+	if !bytes.Equal(hash.Sum(nil), checksum) {
 		return nil, errors.New("restore: what has arrived has another checksum; begin again")
 	}
 	return LoadView(io.MultiReader(src...))
@@ -153,7 +153,7 @@ func (u *Upload) load(sum []byte) (*View, error) {
 func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 	u := b.upload
 	if c.op != restoreCommit {
-		b.upload, err = u.run(c)
+		b.upload, err = u.apply(c)
 		return err
 	}
 	if u == nil || u.ID != c.id {
@@ -166,18 +166,18 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 	}
 	// Settle the earlier commands of this batch, so that a restore that fails
 	// half way leaves no trace.
-	b.settle()
-	every, all := func(*catalog.Node) bool { return true }, func(*catalog.Query) bool { return true }
-	for _, c := range append(catalogChanges(b.nodes, saved.Catalog, every, every), queryChanges(b.nodes, saved.Catalog, all, all)...) {
-		if err := b.onNodes().Apply(index, c); err != nil {
-			b.drop()
+	b.commit()
+	allNodes, allQueries := func(*catalog.Node) bool { return true }, func(*catalog.Query) bool { return true }
+	for _, c := range append(catalogChanges(b.nodes, saved.Catalog, allNodes, allNodes), queryChanges(b.nodes, saved.Catalog, allQueries, allQueries)...) {
+		if err := b.catalogTxn().Apply(index, c); err != nil {
+			b.rollback()
 			return fmt.Errorf("restore: %w", err)
 		}
 	}
 	// A node that is only replaced here must not end its sessions: the restored
 	// sessions depend on the restored catalog.
-	b.onNodes().TakeLosses()
-	b.onKeys().Replace(index, saved.KV)
+	b.catalogTxn().TakeLosses()
+	b.kvTxn().Replace(index, saved.KV)
 	if a := saved.Autopilot; a.ModifyIndex > 0 && a.Config != b.autopilot.Config {
 		b.autopilot.apply(index, autopilotCommand{config: a.Config})
 	}
@@ -189,38 +189,38 @@ func (b *batch) restore(index uint64, c restoreCommand) (err error) {
 // then. Only nodes for which goes is true are removed or changed, and only
 // nodes for which comes is true are added. Removals come first, so that no old
 // name or ID is in the way of a new one.
-func catalogChanges(now, then *catalog.State, goes, comes func(*catalog.Node) bool) (cmds []catalog.Command) {
+func catalogChanges(current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Node) bool) (cmds []catalog.Command) {
 	remove := func(d catalog.Deregistration) {
 		cmds = append(cmds, catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
 	}
-	present, _ := now.Nodes(nil)
+	present, _ := current.Nodes(nil)
 	for _, n := range present {
-		if !goes(n) {
+		if !shouldRemove(n) {
 			continue
 		}
-		old, services, _ := then.NodeServices(n.Node, nil)
-		if old == nil || old.ID != n.ID || !comes(old) {
+		old, services, _ := backup.NodeServices(n.Node, nil)
+		if old == nil || old.ID != n.ID || !shouldRestore(old) {
 			remove(catalog.Deregistration{Node: n.Node})
 			continue
 		}
-		oldChecks, _ := then.NodeChecks(n.Node, nil)
-		_, has, _ := now.NodeServices(n.Node, nil)
-		for _, s := range has {
+		oldChecks, _ := backup.NodeChecks(n.Node, nil)
+		_, currentServices, _ := current.NodeServices(n.Node, nil)
+		for _, s := range currentServices {
 			if !slices.ContainsFunc(services, func(o *catalog.Service) bool { return o.ID == s.ID }) {
 				remove(catalog.Deregistration{Node: n.Node, ServiceID: s.ID})
 			}
 		}
-		checks, _ := now.NodeChecks(n.Node, nil)
+		checks, _ := current.NodeChecks(n.Node, nil)
 		for _, c := range checks {
 			if !slices.ContainsFunc(oldChecks, func(o *catalog.Check) bool { return o.CheckID == c.CheckID }) {
 				remove(catalog.Deregistration{Node: n.Node, CheckID: c.CheckID})
 			}
 		}
 	}
-	saved, _ := then.Nodes(nil)
+	saved, _ := backup.Nodes(nil)
 	for _, n := range saved {
-		if comes(n) {
-			cmds = append(cmds, registrations(then, n)...)
+		if shouldRestore(n) {
+			cmds = append(cmds, registrations(backup, n)...)
 		}
 	}
 	return cmds
@@ -230,23 +230,23 @@ func catalogChanges(now, then *catalog.State, goes, comes func(*catalog.Node) bo
 // those of then; goes and comes are as in catalogChanges. Queries that get another
 // name, or become or stop being templates, are removed first, so that no old name
 // is in the way.
-func queryChanges(now, then *catalog.State, goes, comes func(*catalog.Query) bool) (cmds []catalog.Command) {
-	stays := map[string]bool{} // by ID; never iterated
-	present, _ := now.Queries(nil)
+func queryChanges(current, backup *catalog.State, shouldRemove, shouldRestore func(*catalog.Query) bool) (cmds []catalog.Command) {
+	kept := map[string]bool{} // by ID; never iterated
+	present, _ := current.Queries(nil)
 	for _, q := range present {
-		if old, _ := then.Query(q.ID, nil); old != nil && comes(old) && old.ID == q.ID && old.Name == q.Name && old.Template.Type == q.Template.Type {
-			stays[q.ID] = true
-		} else if goes(q) {
+		if old, _ := backup.Query(q.ID, nil); old != nil && shouldRestore(old) && old.ID == q.ID && old.Name == q.Name && old.Template.Type == q.Template.Type {
+			kept[q.ID] = true
+		} else if shouldRemove(q) {
 			cmds = append(cmds, catalog.Command{Op: catalog.OpDeleteQuery, QueryID: q.ID})
 		}
 	}
-	saved, _ := then.Queries(nil)
+	saved, _ := backup.Queries(nil)
 	for _, q := range saved {
-		if !comes(q) {
+		if !shouldRestore(q) {
 			continue
 		}
 		op := catalog.OpCreateQuery
-		if stays[q.ID] {
+		if kept[q.ID] {
 			op = catalog.OpUpdateQuery
 		}
 		cmds = append(cmds, catalog.Command{Op: op, Query: q})
@@ -262,8 +262,8 @@ func registrations(s *catalog.State, n *catalog.Node) (cmds []catalog.Command) {
 	}
 	register(catalog.Registration{Node: *n})
 	_, services, _ := s.NodeServices(n.Node, nil)
-	for _, v := range services {
-		register(catalog.Registration{Node: *n, SkipNodeUpdate: true, Service: v})
+	for _, svc := range services {
+		register(catalog.Registration{Node: *n, SkipNodeUpdate: true, Service: svc})
 	}
 	checks, _ := s.NodeChecks(n.Node, nil)
 	for _, c := range checks {

@@ -18,8 +18,8 @@ import (
 	"praetor/kv"
 )
 
-// saved returns what SaveState writes of a node's state.
-func saved(t *testing.T, v *View) []byte {
+// saveState returns what SaveState writes of a node's state.
+func saveState(t *testing.T, v *View) []byte {
 	t.Helper()
 	var b bytes.Buffer
 	if err := SaveState(&b, v); err != nil {
@@ -29,44 +29,44 @@ func saved(t *testing.T, v *View) []byte {
 }
 
 // restoreCommands are the commands of a whole restore, in parts of some bytes.
-func restoreCommands(id uint64, state []byte, part int) (cmds [][]byte) {
+func restoreCommands(id uint64, state []byte, chunkSize int) (cmds [][]byte) {
 	cmds = append(cmds, BeginRestoreCommand(id, uint64(len(state))))
-	for at := 0; at < len(state); at += part {
-		cmds = append(cmds, RestorePartCommand(id, uint64(at), state[at:min(at+part, len(state))]))
+	for offset := 0; offset < len(state); offset += chunkSize {
+		cmds = append(cmds, RestoreChunkCommand(id, uint64(offset), state[offset:min(offset+chunkSize, len(state))]))
 	}
 	return append(cmds, CommitRestoreCommand(id, sha256.Sum256(state)))
 }
 
-// content is all that a state says, without the indexes.
-func content(v *View) (c []string) {
+// describeView is all that a state says, without the indexes.
+func describeView(v *View) (lines []string) {
 	keys, _ := v.KV.List("", nil)
 	for _, e := range keys {
-		c = append(c, fmt.Sprintf("%s=%s %d, lock %d of %s", e.Key, e.Value, e.Flags, e.LockIndex, e.Session))
+		lines = append(lines, fmt.Sprintf("%s=%s %d, lock %d of %s", e.Key, e.Value, e.Flags, e.LockIndex, e.Session))
 	}
 	sessions, _ := v.KV.Sessions(nil)
-	for _, x := range sessions {
-		c = append(c, fmt.Sprintf("session %s on %s, checks %v, TTL %v, delay %v", x.ID, x.Node, x.Checks(), x.TTL, x.LockDelay))
+	for _, sess := range sessions {
+		lines = append(lines, fmt.Sprintf("session %s on %s, checks %v, TTL %v, delay %v", sess.ID, sess.Node, sess.Checks(), sess.TTL, sess.LockDelay))
 	}
 	for _, k := range v.KV.Timers() {
-		c = append(c, fmt.Sprintf("timer %s%s %v", k.Session, k.Key, k.After))
+		lines = append(lines, fmt.Sprintf("timer %s%s %v", k.Session, k.Key, k.After))
 	}
 	nodes, _ := v.Catalog.Nodes(nil)
 	for _, n := range nodes {
-		c = append(c, fmt.Sprintf("node %s %s %s %v", n.Node, n.ID, n.Address, n.Meta))
+		lines = append(lines, fmt.Sprintf("node %s %s %s %v", n.Node, n.ID, n.Address, n.Meta))
 		_, services, _ := v.Catalog.NodeServices(n.Node, nil)
 		for _, s := range services {
-			c = append(c, fmt.Sprintf("%s: service %s %s %d %v", n.Node, s.ID, s.Service, s.Port, s.Tags))
+			lines = append(lines, fmt.Sprintf("%s: service %s %s %d %v", n.Node, s.ID, s.Service, s.Port, s.Tags))
 		}
 		checks, _ := v.Catalog.NodeChecks(n.Node, nil)
 		for _, k := range checks {
-			c = append(c, fmt.Sprintf("%s: check %s of %s is %s: %s", n.Node, k.CheckID, k.ServiceID, k.Status, k.Output))
+			lines = append(lines, fmt.Sprintf("%s: check %s of %s is %s: %s", n.Node, k.CheckID, k.ServiceID, k.Status, k.Output))
 		}
 	}
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
-		c = append(c, fmt.Sprintf("query %s %q for %s, template %q, session %q", q.ID, q.Name, q.Service.Service, q.Template.Type, q.Session))
+		lines = append(lines, fmt.Sprintf("query %s %q for %s, template %q, session %q", q.ID, q.Name, q.Service.Service, q.Template.Type, q.Session))
 	}
-	return append(c, fmt.Sprintf("autopilot %+v", v.AutopilotConfig()))
+	return append(lines, fmt.Sprintf("autopilot %+v", v.AutopilotConfig()))
 }
 
 // randomQuery creates, changes or deletes a prepared query; names change hands,
@@ -113,7 +113,7 @@ func randomView(t *testing.T, r *rand.Rand) *View {
 		case 5:
 			cmd = DeregisterCommand(catalog.Deregistration{Node: node.Node})
 		default:
-			cmd = KVCommand(randomLocking(r))
+			cmd = KVCommand(randomLockCommand(r))
 		}
 		next, _, notify, err := v.Apply(cmd)
 		if err != nil {
@@ -131,15 +131,15 @@ func randomView(t *testing.T, r *rand.Rand) *View {
 	return v
 }
 
-func TestRestoreMakesAnyStateThatOfAnyOther(t *testing.T) {
+func TestRestoreReproducesSavedState(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for i := range testdepth.Pick(20, 100, 500) {
-		now, then := randomView(t, r), randomView(t, r)
-		if then.Autopilot.ModifyIndex == 0 {
-			now.Autopilot = Autopilot{} // what was never set leaves what is
+		current, backup := randomView(t, r), randomView(t, r)
+		if backup.Autopilot.ModifyIndex == 0 {
+			current.Autopilot = Autopilot{} // what was never set leaves what is
 		}
-		v := now
-		for _, cmd := range restoreCommands(7, saved(t, then), 100) {
+		v := current
+		for _, cmd := range restoreCommands(7, saveState(t, backup), 100) {
 			next, res, notify, err := v.Apply(cmd)
 			if err != nil || !res.OK {
 				t.Fatalf("%d: %+v, %v", i, res, err)
@@ -147,7 +147,7 @@ func TestRestoreMakesAnyStateThatOfAnyOther(t *testing.T) {
 			notify()
 			v = next
 		}
-		if d := gocmp.Diff(content(then), content(v)); d != "" {
+		if d := gocmp.Diff(describeView(backup), describeView(v)); d != "" {
 			t.Fatalf("%d: %s", i, d)
 		}
 		if v.Upload != nil {
@@ -156,67 +156,67 @@ func TestRestoreMakesAnyStateThatOfAnyOther(t *testing.T) {
 	}
 }
 
-func TestRestoreThatIsNotWholeChangesNothing(t *testing.T) {
-	then := NewMachine().View
-	then, _, _, _ = then.Apply(KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("then")}))
-	state := saved(t, then)
+func TestInvalidRestoreChangesNothing(t *testing.T) {
+	backup := NewMachine().View
+	backup, _, _, _ = backup.Apply(KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("then")}))
+	state := saveState(t, backup)
 	good := restoreCommands(7, state, 20)
 	last := len(good) - 1
-	other := bytes.Clone(state)
-	other[len(other)-1] ^= 1
+	corrupted := bytes.Clone(state)
+	corrupted[len(corrupted)-1] ^= 1
 	garbage := []byte("this is no state")
 	with := func(list [][]byte, more ...[]byte) [][]byte { return append(slices.Clone(list), more...) }
 	for name, test := range map[string]struct {
-		cmds [][]byte
-		says string // the first refusal
+		cmds    [][]byte
+		wantErr string // the first refusal
 	}{
 		"without a begin":         {good[1:], "begin again"},
 		"a part is missing":       {with(good[:2], good[3:]...), "a part of 20 bytes at 40, where 20 of"},
 		"without the last part":   {with(good[:last-1], good[last]), "bytes have arrived"},
 		"another has begun":       {with(good[:last], BeginRestoreCommand(8, 5), good[last]), "another restore has begun"},
-		"a part of another":       {[][]byte{BeginRestoreCommand(8, 50), RestorePartCommand(7, 0, []byte("x"))}, "another restore has begun"},
+		"a part of another":       {[][]byte{BeginRestoreCommand(8, 50), RestoreChunkCommand(7, 0, []byte("x"))}, "another restore has begun"},
 		"it was aborted":          {with(good[:last], AbortRestoreCommand(7), good[last]), "given up"},
-		"another checksum":        {with(good[:last], CommitRestoreCommand(7, sha256.Sum256(other))), "another checksum"},
+		"another checksum":        {with(good[:last], CommitRestoreCommand(7, sha256.Sum256(corrupted))), "another checksum"},
 		"it is no state":          {restoreCommands(7, garbage, 20), "load snapshot"},
 		"it is too large":         {[][]byte{BeginRestoreCommand(7, MaxRestore+1)}, "at most"},
-		"more than was announced": {[][]byte{BeginRestoreCommand(7, 5), RestorePartCommand(7, 0, []byte("123456"))}, "0 of 5 are there"},
-		"an empty part":           {[][]byte{BeginRestoreCommand(7, 5), RestorePartCommand(7, 0, nil)}, "a part of 0 bytes"},
+		"more than was announced": {[][]byte{BeginRestoreCommand(7, 5), RestoreChunkCommand(7, 0, []byte("123456"))}, "0 of 5 are there"},
+		"an empty part":           {[][]byte{BeginRestoreCommand(7, 5), RestoreChunkCommand(7, 0, nil)}, "a part of 0 bytes"},
 	} {
 		v := NewMachine().View
 		v, _, _, _ = v.Apply(KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("now")}))
-		before, refusal := content(v), ""
+		before, firstErr := describeView(v), ""
 		for _, cmd := range test.cmds {
 			next, res, _, err := v.Apply(cmd)
 			if err != nil {
 				t.Fatal(err)
 			}
-			refusal = cmp.Or(refusal, res.Err)
+			firstErr = cmp.Or(firstErr, res.Err)
 			v = next
 		}
-		if d := gocmp.Diff(before, content(v)); d != "" || !strings.Contains(refusal, test.says) {
-			t.Errorf("%s: refused with %q, want %q; %s", name, refusal, test.says, d)
+		if d := gocmp.Diff(before, describeView(v)); d != "" || !strings.Contains(firstErr, test.wantErr) {
+			t.Errorf("%s: refused with %q, want %q; %s", name, firstErr, test.wantErr, d)
 		}
 	}
 }
 
-func TestUploadSurvivesASnapshot(t *testing.T) {
-	then := NewMachine().View
-	then, _, _, _ = then.Apply(KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("then")}))
-	cmds := restoreCommands(7, saved(t, then), 20)
+func TestUploadSurvivesSnapshot(t *testing.T) {
+	backup := NewMachine().View
+	backup, _, _, _ = backup.Apply(KVCommand(kv.Command{Op: kv.OpSet, Key: "a", Value: []byte("then")}))
+	cmds := restoreCommands(7, saveState(t, backup), 20)
 	v := NewMachine().View
 	for _, cmd := range cmds {
 		var b bytes.Buffer // a snapshot and a restart before every command
 		if err := SaveView(&b, v); err != nil {
 			t.Fatal(err)
 		}
-		again, err := LoadView(&b)
+		loaded, err := LoadView(&b)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if plain, err := LoadView(bytes.NewReader(saved(t, again))); err != nil || plain.Upload != nil {
+		if plain, err := LoadView(bytes.NewReader(saveState(t, loaded))); err != nil || plain.Upload != nil {
 			t.Fatalf("a saved state has an upload: %v", err)
 		}
-		next, res, _, err := again.Apply(cmd)
+		next, res, _, err := loaded.Apply(cmd)
 		if err != nil || !res.OK {
 			t.Fatalf("%+v, %v", res, err)
 		}
@@ -228,19 +228,19 @@ func TestUploadSurvivesASnapshot(t *testing.T) {
 }
 
 func FuzzDecodeRestore(f *testing.F) {
-	f.Add(RestorePartCommand(7, 5, []byte("x"))[CommandHeader:])
+	f.Add(RestoreChunkCommand(7, 5, []byte("x"))[CommandHeader:])
 	f.Add(CommitRestoreCommand(7, sha256.Sum256(nil))[CommandHeader:])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := decodeRestore(kindRestore, b)
 		if err != nil {
 			return
 		}
-		again, err := decodeRestore(kindRestore, appendRestore(kindRestore, c)[CommandHeader:])
-		if err != nil || !gocmp.Equal(c, again, gocmp.AllowUnexported(restoreCommand{})) {
-			t.Fatalf("%+v became %+v, %v", c, again, err)
+		decoded, err := decodeRestore(kindRestore, encodeRestore(kindRestore, c)[CommandHeader:])
+		if err != nil || !gocmp.Equal(c, decoded, gocmp.AllowUnexported(restoreCommand{})) {
+			t.Fatalf("%+v became %+v, %v", c, decoded, err)
 		}
 		m := NewMachine()
-		if _, notify, err := m.Apply([]Entry{{Index: 1, Term: 1, Command: appendRestore(kindRestore, c)}}); err != nil {
+		if _, notify, err := m.Apply([]Entry{{Index: 1, Term: 1, Command: encodeRestore(kindRestore, c)}}); err != nil {
 			t.Fatal(err)
 		} else {
 			notify()
@@ -248,16 +248,16 @@ func FuzzDecodeRestore(f *testing.F) {
 	})
 }
 
-// randomLocking is a command about sessions and locks.
-func randomLocking(r *rand.Rand) kv.Command {
+// randomLockCommand is a command about sessions and locks.
+func randomLockCommand(r *rand.Rand) kv.Command {
 	id, key := fmt.Sprint("s", r.IntN(4)), fmt.Sprint("k", r.IntN(9))
 	switch r.IntN(6) {
 	case 0, 1:
-		x := &kv.Session{ID: id, Node: fmt.Sprint("n", r.IntN(4)), Behavior: kv.BehaviorRelease, TTL: 10 * time.Second}
+		sess := &kv.Session{ID: id, Node: fmt.Sprint("n", r.IntN(4)), Behavior: kv.BehaviorRelease, TTL: 10 * time.Second}
 		if r.IntN(2) == 0 {
-			x.Behavior, x.LockDelay, x.NodeChecks = kv.BehaviorDelete, time.Second, []string{fmt.Sprint("c", r.IntN(3))}
+			sess.Behavior, sess.LockDelay, sess.NodeChecks = kv.BehaviorDelete, time.Second, []string{fmt.Sprint("c", r.IntN(3))}
 		}
-		return kv.Command{Op: kv.OpSessionCreate, Create: x}
+		return kv.Command{Op: kv.OpSessionCreate, Create: sess}
 	case 2, 3, 4:
 		return kv.Command{Op: kv.OpAcquire, Key: key, Session: id}
 	}
@@ -270,19 +270,19 @@ func checkSessions(t *testing.T, v *View) {
 	t.Helper()
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
-		if x, _ := v.KV.Session(q.Session, nil); x == nil && q.Session != "" {
+		if sess, _ := v.KV.Session(q.Session, nil); sess == nil && q.Session != "" {
 			t.Fatalf("%d: query %s lives, its session %s does not", v.Index, q.ID, q.Session)
 		}
 	}
 	sessions, _ := v.KV.Sessions(nil)
-	for _, x := range sessions {
-		if n, _ := v.Catalog.Node(x.Node, nil); n == nil {
-			t.Fatalf("%d: session %s lives on %s, which is gone", v.Index, x.ID, x.Node)
+	for _, sess := range sessions {
+		if n, _ := v.Catalog.Node(sess.Node, nil); n == nil {
+			t.Fatalf("%d: session %s lives on %s, which is gone", v.Index, sess.ID, sess.Node)
 		}
-		checks, _ := v.Catalog.NodeChecks(x.Node, nil)
-		for _, id := range x.Checks() {
+		checks, _ := v.Catalog.NodeChecks(sess.Node, nil)
+		for _, id := range sess.Checks() {
 			if !slices.ContainsFunc(checks, func(c *catalog.Check) bool { return c.CheckID == id && c.Status != catalog.Critical }) {
-				t.Fatalf("%d: session %s lives on %s, whose check %s is gone or critical", v.Index, x.ID, x.Node, id)
+				t.Fatalf("%d: session %s lives on %s, whose check %s is gone or critical", v.Index, sess.ID, sess.Node, id)
 			}
 		}
 	}

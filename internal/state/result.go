@@ -50,9 +50,9 @@ var (
 	ErrTooLarge = errors.New("command is too large for the log")
 )
 
-// ClipText cuts an error text to the length that fits into a message between
+// TruncateErrText cuts an error text to the length that fits into a message between
 // servers.
-func ClipText(s string) string {
+func TruncateErrText(s string) string {
 	if len(s) > MaxErrText {
 		return strings.ToValidUTF8(s[:MaxErrText], "")
 	}

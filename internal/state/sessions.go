@@ -28,8 +28,8 @@ import (
 // NodelessLevel is the level of servers that accept a session without a node.
 const NodelessLevel Level = 4
 
-// changeKeys applies a command to the keys.
-func (s *stores) changeKeys(index uint64, c kv.Command) (ok bool, err error) {
+// applyKV applies a command to the keys.
+func (s *stores) applyKV(index uint64, c kv.Command) (ok bool, err error) {
 	if c.Op == kv.OpSessionCreate && c.Create != nil {
 		created := *c.Create
 		if err := s.admitSession(&created); err != nil {
@@ -37,71 +37,71 @@ func (s *stores) changeKeys(index uint64, c kv.Command) (ok bool, err error) {
 		}
 		c.Create = &created
 	}
-	ok, err = s.onKeys().Apply(index, c)
-	s.endQueries(index)
+	ok, err = s.kvTxn().Apply(index, c)
+	s.removeQueriesOfEndedSessions(index)
 	return ok, err
 }
 
-// changeNodes applies a command to the catalog, and ends the sessions that
+// applyCatalog applies a command to the catalog, and ends the sessions that
 // depended on what the command removed or made critical.
-func (s *stores) changeNodes(index uint64, c catalog.Command) error {
+func (s *stores) applyCatalog(index uint64, c catalog.Command) error {
 	if err := s.admitQuery(c); err != nil {
 		return err
 	}
-	if err := s.onNodes().Apply(index, c); err != nil {
+	if err := s.catalogTxn().Apply(index, c); err != nil {
 		return err
 	}
-	for _, l := range s.onNodes().TakeLosses() {
-		if s.haveSessions() {
-			s.onKeys().Invalidate(index, l.Node, l.Check)
+	for _, l := range s.catalogTxn().TakeLosses() {
+		if s.mayHaveSessions() {
+			s.kvTxn().Invalidate(index, l.Node, l.Check)
 		}
 	}
 	if s.kv != nil {
-		s.endQueries(index)
+		s.removeQueriesOfEndedSessions(index)
 	}
 	return nil
 }
 
-// endQueries removes the prepared queries of sessions that have ended.
-func (s *stores) endQueries(index uint64) {
-	for _, id := range s.onKeys().TakeEnded() {
+// removeQueriesOfEndedSessions removes the prepared queries of sessions that have ended.
+func (s *stores) removeQueriesOfEndedSessions(index uint64) {
+	for _, id := range s.kvTxn().TakeEnded() {
 		if s.catalog != nil || s.nodes.HasBoundQueries() {
-			s.onNodes().EndSession(index, id)
+			s.catalogTxn().EndSession(index, id)
 		}
 	}
 }
 
 // admitQuery refuses a prepared query whose session does not exist.
 func (s *stores) admitQuery(c catalog.Command) error {
-	if c.Query == nil || c.Query.Session == "" || s.onKeys().HasSession(c.Query.Session) {
+	if c.Query == nil || c.Query.Session == "" || s.kvTxn().HasSession(c.Query.Session) {
 		return nil
 	}
 	return fmt.Errorf("register query %q: %w %q", c.Query.Name, kv.ErrSession, c.Query.Session)
 }
 
-// haveSessions reports whether there may be a session. If there is none, a
+// mayHaveSessions reports whether there may be a session. If there is none, a
 // change of the catalog need not open a transaction on the keys.
-func (s *stores) haveSessions() bool { return s.kv != nil || s.keys.HasSessions() }
+func (s *stores) mayHaveSessions() bool { return s.kv != nil || s.keys.HasSessions() }
 
 // admitSession refuses a session if its node is not registered, or if one of
 // its checks is missing or critical. The errors are Consul's. It also spells
 // the node's name as the catalog does.
-func (s *stores) admitSession(x *kv.Session) error {
-	if x.Node == "" && x.Timed() {
-		x.Node = kv.NoNode
+func (s *stores) admitSession(sess *kv.Session) error {
+	if sess.Node == "" && sess.Timed() {
+		sess.Node = kv.NoNode
 		return nil
 	}
-	n := s.onNodes().Node(x.Node, "")
+	n := s.catalogTxn().Node(sess.Node, "")
 	if n == nil {
-		return fmt.Errorf("create session: Missing node registration: there is no node %q", x.Node)
+		return fmt.Errorf("create session: Missing node registration: there is no node %q", sess.Node)
 	}
-	x.Node = n.Node
-	for _, id := range x.Checks() {
-		switch c := s.onNodes().Check(x.Node, id); {
+	sess.Node = n.Node
+	for _, id := range sess.Checks() {
+		switch c := s.catalogTxn().Check(sess.Node, id); {
 		case c == nil:
-			return fmt.Errorf("create session: Missing check '%s' registration on node %q", id, x.Node)
+			return fmt.Errorf("create session: Missing check '%s' registration on node %q", id, sess.Node)
 		case c.Status == catalog.Critical:
-			return fmt.Errorf("create session: Check '%s' is in %s state on node %q", id, c.Status, x.Node)
+			return fmt.Errorf("create session: Check '%s' is in %s state on node %q", id, c.Status, sess.Node)
 		}
 	}
 	return nil

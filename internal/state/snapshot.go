@@ -29,18 +29,18 @@ import (
 // load every state that they understand. Version 4 adds tokens and policies at
 // the end, and is written only if there are any.
 const (
-	viewMagic   = "praetor"
-	viewVersion = 2
-	viewLeveled = 3
-	viewWithACL = 4
-	maxViewHead = 128
+	viewMagic     = "praetor"
+	viewVersion   = 2
+	viewWithLevel = 3
+	viewWithACL   = 4
+	maxViewHead   = 128
 )
 
 // SaveView writes v to w.
 func SaveView(w io.Writer, v *View) error {
 	version := byte(viewVersion)
 	if v.Level > FirstLevel {
-		version = viewLeveled
+		version = viewWithLevel
 	}
 	if v.ACL.Used() {
 		version = viewWithACL
@@ -51,8 +51,8 @@ func SaveView(w io.Writer, v *View) error {
 	head = wire.AppendUvarint(head, v.Autopilot.CreateIndex)
 	head = wire.AppendUvarint(head, v.Autopilot.ModifyIndex)
 	head = appendAutopilotConfig(head, v.Autopilot.Config)
-	if version >= viewLeveled {
-		head = wire.AppendUvarint(append(head, byte(v.Level)), v.Ahead)
+	if version >= viewWithLevel {
+		head = wire.AppendUvarint(append(head, byte(v.Level)), v.IndexOffset)
 	}
 	if _, err := w.Write(wire.AppendFrame(nil, head)); err != nil {
 		return fmt.Errorf("server: save snapshot at %d: %w", v.Index, err)
@@ -68,10 +68,10 @@ func SaveView(w io.Writer, v *View) error {
 // under way, and the Level, which describes the log and not the state. So
 // clusters of an older release can restore the state, too.
 func SaveState(w io.Writer, v *View) error {
-	settled := *v
-	settled.Upload, settled.Backup, settled.Level = nil, nil, 0
-	settled.Index, settled.Ahead = v.Shown(), 0 // a restore needs only the indexes that users see
-	return SaveView(w, &settled)
+	exported := *v
+	exported.Upload, exported.Backup, exported.Level = nil, nil, 0
+	exported.Index, exported.IndexOffset = v.ClientIndex(), 0 // a restore needs only the indexes that users see
+	return SaveView(w, &exported)
 }
 
 // save writes an upload, or an empty one for nil.
@@ -80,10 +80,10 @@ func (u *Upload) save(w io.Writer) error {
 		u = &Upload{}
 	}
 	head := wire.AppendUvarint(wire.AppendUvarint(nil, u.ID), u.size)
-	_, err := w.Write(wire.AppendFrame(nil, wire.AppendUvarint(head, uint64(len(u.parts)))))
-	for _, p := range u.parts {
+	_, err := w.Write(wire.AppendFrame(nil, wire.AppendUvarint(head, uint64(len(u.chunks)))))
+	for _, chunk := range u.chunks {
 		if err == nil {
-			_, err = w.Write(wire.AppendFrame(nil, p))
+			_, err = w.Write(wire.AppendFrame(nil, chunk))
 		}
 	}
 	if err != nil {
@@ -100,17 +100,17 @@ func loadUpload(src io.Reader) (*Upload, error) {
 	}
 	r := wire.NewReader(head)
 	u := &Upload{ID: r.Uvarint(), size: r.Uvarint()}
-	parts := r.Uvarint()
+	numChunks := r.Uvarint()
 	if err := r.Close(); err != nil || u.ID == 0 {
 		return nil, err
 	}
-	for range parts {
-		b, err := wire.ReadFrame(src, nil, MaxRestorePart)
+	for range numChunks {
+		b, err := wire.ReadFrame(src, nil, MaxRestoreChunk)
 		if err != nil {
 			return nil, err
 		}
-		u.parts, u.got = append(u.parts, b), u.got+uint64(len(b))
-		if u.got > u.size || u.size > MaxRestore {
+		u.chunks, u.received = append(u.chunks, b), u.received+uint64(len(b))
+		if u.received > u.size || u.size > MaxRestore {
 			return nil, wire.ErrTooLong
 		}
 	}
@@ -120,15 +120,15 @@ func loadUpload(src io.Reader) (*Upload, error) {
 // LoadView reads what SaveView wrote.
 func LoadView(r io.Reader) (*View, error) { return loadView(r, 0) }
 
-// loadView is LoadView. If keysAt is not 0, the keys get that index; see
+// loadView is LoadView. If keyIndex is not 0, the keys get that index; see
 // kv.LoadKeys.
-func loadView(r io.Reader, keysAt uint64) (*View, error) {
+func loadView(r io.Reader, keyIndex uint64) (*View, error) {
 	src := bufio.NewReader(r)
 	v, version, err := readViewHead(src)
 	if err != nil {
 		return nil, fmt.Errorf("server: load snapshot: %w", err)
 	}
-	if v.KV, err = kv.LoadKeys(src, keysAt); err != nil {
+	if v.KV, err = kv.LoadKeys(src, keyIndex); err != nil {
 		return nil, err
 	}
 	if v.Catalog, err = catalog.Load(src); err != nil {
@@ -164,15 +164,15 @@ func CheckStateFor(state io.Reader, level Level) error {
 	return err
 }
 
-// errForeign is the error for data that SaveView did not write.
-var errForeign = errors.New("this is no snapshot, neither of Praetor nor of Consul")
+// errUnknownFormat is the error for data that SaveView did not write.
+var errUnknownFormat = errors.New("this is no snapshot, neither of Praetor nor of Consul")
 
 // readViewHead reads the first frame, and returns a View without the stores.
 func readViewHead(src io.Reader) (v *View, version byte, err error) {
 	head, err := wire.ReadFrame(src, nil, maxViewHead)
 	switch {
 	case errors.Is(err, wire.ErrTooLong), err == nil && !bytes.HasPrefix(head, []byte(viewMagic)):
-		return nil, 0, errForeign
+		return nil, 0, errUnknownFormat
 	case err != nil:
 		return nil, 0, err
 	}
@@ -186,8 +186,8 @@ func readViewHead(src io.Reader) (v *View, version byte, err error) {
 		v.Term = r.Uvarint()
 		v.Autopilot = Autopilot{CreateIndex: r.Uvarint(), ModifyIndex: r.Uvarint(), Config: readAutopilotConfig(r)}
 	}
-	if version >= viewLeveled {
-		v.Level, v.Ahead = Level(r.Byte()), r.Uvarint()
+	if version >= viewWithLevel {
+		v.Level, v.IndexOffset = Level(r.Byte()), r.Uvarint()
 	}
 	if v.Level > NewestLevel {
 		r.Fail(fmt.Errorf("%w: it is of level %d, this server knows up to %d; upgrade it", wire.ErrNewer, v.Level, NewestLevel))

@@ -9,7 +9,7 @@ import (
 	"praetor/kv"
 )
 
-func TestAutopilotSurvivesASnapshotAndOldOnesHaveNone(t *testing.T) {
+func TestAutopilotAcrossSnapshotVersions(t *testing.T) {
 	v := &View{Index: 7, Term: 2, KV: kv.New(), Catalog: catalog.New(), Autopilot: Autopilot{DefaultAutopilot, 3, 5}}
 	v.Autopilot.Config.MinQuorum = 3
 	var buf bytes.Buffer
@@ -39,15 +39,15 @@ func FuzzDecodeAutopilot(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := decodeAutopilot(appendAutopilot(nil, c)); err != nil || again != c {
-			t.Fatalf("%+v became %+v, %v", c, again, err)
+		if decoded, err := decodeAutopilot(appendAutopilot(nil, c)); err != nil || decoded != c {
+			t.Fatalf("%+v became %+v, %v", c, decoded, err)
 		}
 	})
 }
 
-func TestNewPartMakesTheWholeCommandNew(t *testing.T) {
-	since[VerbCAS] = 2 // as if it were new
-	defer delete(since, VerbCAS)
+func TestNewVerbRaisesTransactionLevel(t *testing.T) {
+	introducedAt[VerbCAS] = 2 // as if it were new
+	defer delete(introducedAt, VerbCAS)
 	set := Operation{Verb: VerbSet, Entry: &kv.Entry{Key: "a"}}
 	cas := Operation{Verb: VerbCAS, Entry: &kv.Entry{Key: "a"}}
 	for _, c := range []struct {
@@ -60,7 +60,7 @@ func TestNewPartMakesTheWholeCommandNew(t *testing.T) {
 	}
 }
 
-func TestLevelOfTheStateSurvivesASnapshotThatOldServersRefuse(t *testing.T) {
+func TestRaisedLevelIsSavedInNewerSnapshotVersion(t *testing.T) {
 	for _, level := range []Level{0, 2} {
 		cmd := KVCommand(kv.Command{Op: kv.OpSet, Key: "a"})
 		raiseLevel(cmd, level)

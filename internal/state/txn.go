@@ -64,8 +64,8 @@ func (v Verb) String() string {
 }
 
 // ParseVerb is the inverse of String. Set keys for an operation on a key.
-func ParseVerb(name string, keys bool) (Verb, bool) {
-	for v := VerbGet; v < verbEnd && (keys || v <= VerbDeleteCAS); v++ {
+func ParseVerb(name string, forKey bool) (Verb, bool) {
+	for v := VerbGet; v < verbEnd && (forKey || v <= VerbDeleteCAS); v++ {
 		if verbNames[v] == name {
 			return v, true
 		}
@@ -123,27 +123,27 @@ type OpError struct {
 // ReadTxn runs operations that only read, without the log.
 func (v *View) ReadTxn(ops []Operation) Outcome {
 	s := stores{keys: v.KV, nodes: v.Catalog}
-	return s.operate(v.Shown(), ops, maxReadTxn)
+	return s.runOps(v.ClientIndex(), ops, maxReadTxn)
 }
 
-// transact runs operations as the log entry of that index: all of them or none.
-func (s *stores) transact(index uint64, ops []Operation) Outcome {
-	s.settle() // so that drop undoes only this transaction
-	out := s.operate(index, ops, MaxResultData-64)
+// applyTxn runs operations as the log entry of that index: all of them or none.
+func (s *stores) applyTxn(index uint64, ops []Operation) Outcome {
+	s.commit() // so that drop undoes only this transaction
+	out := s.runOps(index, ops, MaxResultData-64)
 	if len(out.Errors) > 0 {
-		s.drop()
+		s.rollback()
 	}
 	return out
 }
 
-// operate runs operations on the open transactions. Its results have at most
+// runOps runs operations on the open transactions. Its results have at most
 // room bytes.
-func (s *stores) operate(index uint64, ops []Operation, room int) Outcome {
-	o := operator{stores: s, index: index, room: room}
+func (s *stores) runOps(index uint64, ops []Operation, maxBytes int) Outcome {
+	o := opRunner{stores: s, index: index, remaining: maxBytes}
 	for i, op := range ops {
 		err := o.run(op)
 		if err != nil {
-			o.errors = append(o.errors, OpError{i, ClipText(err.Error())})
+			o.errors = append(o.errors, OpError{i, TruncateErrText(err.Error())})
 		}
 	}
 	if len(o.errors) > 0 {
@@ -152,24 +152,24 @@ func (s *stores) operate(index uint64, ops []Operation, room int) Outcome {
 	return Outcome{Results: o.results}
 }
 
-// operator runs operations and gathers their results.
-type operator struct {
+// opRunner runs operations and gathers their results.
+type opRunner struct {
 	*stores
-	index   uint64
-	room    int // bytes left for results
-	results []OpResult
-	errors  []OpError
+	index     uint64
+	remaining int // bytes left for results
+	results   []OpResult
+	errors    []OpError
 }
 
-func (o *operator) run(op Operation) error {
+func (o *opRunner) run(op Operation) error {
 	switch {
 	case op.Entry == nil:
 		return o.runRow(op)
 	case op.Verb.Writes():
 		return o.writeKey(op)
 	case op.Verb == VerbGetTree:
-		for _, e := range o.onKeys().All(op.Entry.Key) {
-			if err := o.found(e); err != nil {
+		for _, e := range o.kvTxn().All(op.Entry.Key) {
+			if err := o.addEntry(e); err != nil {
 				return err
 			}
 		}
@@ -178,22 +178,22 @@ func (o *operator) run(op Operation) error {
 	return o.readKey(op)
 }
 
-// found adds an entry with its value to the results.
-func (o *operator) found(e *kv.Entry) error {
-	return o.result(OpResult{Entry: e}, len(e.Key)+len(e.Value)+len(e.Session)+64)
+// addEntry adds an entry with its value to the results.
+func (o *opRunner) addEntry(e *kv.Entry) error {
+	return o.addResult(OpResult{Entry: e}, len(e.Key)+len(e.Value)+len(e.Session)+64)
 }
 
-// written adds an entry without its value to the results.
-func (o *operator) written(e *kv.Entry) error {
-	short := *e
-	short.Value = nil
-	return o.found(&short)
+// addEntryMeta adds an entry without its value to the results.
+func (o *opRunner) addEntryMeta(e *kv.Entry) error {
+	meta := *e
+	meta.Value = nil
+	return o.addEntry(&meta)
 }
 
-// result adds a result of that size. No result is encoded in more bytes than
+// addResult adds a result of that size. No result is encoded in more bytes than
 // its size.
-func (o *operator) result(r OpResult, size int) error {
-	if o.room -= size; o.room < 0 {
+func (o *opRunner) addResult(r OpResult, size int) error {
+	if o.remaining -= size; o.remaining < 0 {
 		return errors.New("the answer is too large: read less in one transaction")
 	}
 	o.results = append(o.results, r)
@@ -201,20 +201,20 @@ func (o *operator) result(r OpResult, size int) error {
 }
 
 // readKey runs an operation that reads one key.
-func (o *operator) readKey(op Operation) error {
+func (o *opRunner) readKey(op Operation) error {
 	key := op.Entry.Key
-	e := o.onKeys().Get(key)
+	e := o.kvTxn().Get(key)
 	switch op.Verb {
 	case VerbGet:
 		if e == nil {
 			return fmt.Errorf("key %q doesn't exist", key)
 		}
-		return o.found(e)
+		return o.addEntry(e)
 	case VerbGetOrEmpty:
 		if e == nil {
 			e = &kv.Entry{Key: key}
 		}
-		return o.found(e)
+		return o.addEntry(e)
 	case VerbCheckNotExists:
 		if e != nil {
 			return fmt.Errorf("key %q exists", key)
@@ -235,14 +235,14 @@ func (o *operator) readKey(op Operation) error {
 			return fmt.Errorf("failed session check for key %q, current session %q != %q", key, e.Session, op.Entry.Session)
 		}
 	}
-	return o.written(e)
+	return o.addEntryMeta(e)
 }
 
 // keyWrites are the verbs that write keys: the command for each, and the error
 // if the command's condition does not hold.
 var keyWrites = map[Verb]struct {
-	op      kv.Op
-	refusal string
+	op        kv.Op
+	errFormat string
 }{
 	VerbSet:        {kv.OpSet, ""},
 	VerbCAS:        {kv.OpCAS, "failed to set key %q, index is stale"},
@@ -254,56 +254,56 @@ var keyWrites = map[Verb]struct {
 }
 
 // writeKey runs an operation that writes keys.
-func (o *operator) writeKey(op Operation) error {
+func (o *opRunner) writeKey(op Operation) error {
 	write, ok := keyWrites[op.Verb]
 	if !ok {
 		return fmt.Errorf("no key can be written with %q", op.Verb)
 	}
 	key := op.Entry.Key
-	ok, err := o.changeKeys(o.index, kv.Command{
+	ok, err := o.applyKV(o.index, kv.Command{
 		Op: write.op, Key: key, Value: op.Entry.Value, Flags: op.Entry.Flags, CAS: op.Index,
 		Session: op.Entry.Session,
 	})
 	switch {
 	case err != nil:
 		return err
-	case !ok && op.Verb == VerbLock && o.onKeys().Delayed(key):
+	case !ok && op.Verb == VerbLock && o.kvTxn().Delayed(key):
 		return fmt.Errorf("failed to lock key %q, it is held back by a lock-delay", key)
 	case !ok:
-		return fmt.Errorf(write.refusal, key)
+		return fmt.Errorf(write.errFormat, key)
 	}
-	if e := o.onKeys().Get(key); e != nil && op.Verb != VerbDeleteTree {
-		return o.written(e)
+	if e := o.kvTxn().Get(key); e != nil && op.Verb != VerbDeleteTree {
+		return o.addEntryMeta(e)
 	}
 	return nil
 }
 
 // runRow runs an operation on a row of the catalog.
-func (o *operator) runRow(op Operation) error {
+func (o *opRunner) runRow(op Operation) error {
 	reg := op.Row.Normalize()
-	row, there := o.find(reg)
+	row, exists := o.find(reg)
 	name := rowName(reg)
-	stale := there && row.ModifyIndex() != op.Index
+	stale := exists && row.ModifyIndex() != op.Index
 	switch op.Verb {
 	case VerbGet:
-		if !there {
+		if !exists {
 			return fmt.Errorf("%s doesn't exist", name)
 		}
-		return o.foundRow(row)
+		return o.addRow(row)
 	case VerbSet:
 		return o.register(reg)
 	case VerbCAS:
-		if stale || !there && op.Index != 0 {
+		if stale || !exists && op.Index != 0 {
 			return fmt.Errorf("failed to set %s, index is stale", name)
 		}
 		return o.register(reg)
 	case VerbDeleteCAS:
-		if stale || !there {
+		if stale || !exists {
 			return fmt.Errorf("failed to delete %s, index is stale", name)
 		}
 		return o.deregister(reg, row)
 	case VerbDelete:
-		if !there {
+		if !exists {
 			return nil
 		}
 		return o.deregister(reg, row)
@@ -311,14 +311,14 @@ func (o *operator) runRow(op Operation) error {
 	return fmt.Errorf("%q is for keys alone", op.Verb)
 }
 
-// foundRow adds a row to the results.
-func (o *operator) foundRow(row catalog.Row) error {
-	return o.result(OpResult{Row: row}, 1+len(catalog.AppendRow(nil, row)))
+// addRow adds a row to the results.
+func (o *opRunner) addRow(row catalog.Row) error {
+	return o.addResult(OpResult{Row: row}, 1+len(catalog.AppendRow(nil, row)))
 }
 
 // find returns the row that an operation is about.
-func (o *operator) find(reg catalog.Registration) (row catalog.Row, there bool) {
-	t, node := o.onNodes(), reg.Node
+func (o *opRunner) find(reg catalog.Registration) (row catalog.Row, exists bool) {
+	t, node := o.catalogTxn(), reg.Node
 	switch {
 	case reg.Service != nil:
 		row.Service = t.Service(node.Node, reg.Service.ID)
@@ -342,22 +342,22 @@ func rowName(reg catalog.Registration) string {
 }
 
 // register sets a row.
-func (o *operator) register(reg catalog.Registration) error {
+func (o *opRunner) register(reg catalog.Registration) error {
 	if onNode := reg.Service != nil || len(reg.Checks) > 0; onNode {
 		reg.SkipNodeUpdate = true
-		if o.onNodes().Node(reg.Node.Node, "") == nil {
+		if o.catalogTxn().Node(reg.Node.Node, "") == nil {
 			return fmt.Errorf("failed to set %s, the node doesn't exist", rowName(reg))
 		}
 	}
-	if err := o.changeNodes(o.index, catalog.Command{Op: catalog.OpRegister, Registration: reg}); err != nil {
+	if err := o.applyCatalog(o.index, catalog.Command{Op: catalog.OpRegister, Registration: reg}); err != nil {
 		return err
 	}
 	row, _ := o.find(reg)
-	return o.foundRow(row)
+	return o.addRow(row)
 }
 
 // deregister removes a row that exists.
-func (o *operator) deregister(reg catalog.Registration, row catalog.Row) error {
+func (o *opRunner) deregister(reg catalog.Registration, row catalog.Row) error {
 	d := catalog.Deregistration{Node: reg.Node.Node}
 	switch {
 	case row.Service != nil:
@@ -367,5 +367,5 @@ func (o *operator) deregister(reg catalog.Registration, row catalog.Row) error {
 	default:
 		d.Node = row.Node.Node
 	}
-	return o.changeNodes(o.index, catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
+	return o.applyCatalog(o.index, catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
 }

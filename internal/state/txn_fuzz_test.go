@@ -8,7 +8,7 @@ import (
 
 var someOperations = []Operation{
 	keyOp(VerbSet, "a", "1", 0), keyOp(VerbDeleteCAS, "a", "", 7), keyOp(VerbGetTree, "", "", 0),
-	rowOp(VerbSet, aNode("n"), 0), rowOp(VerbCAS, aService("n", "web"), 9), rowOp(VerbDelete, aCheck("n", "c", "web", ""), 0),
+	rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbCAS, serviceReg("n", "web"), 9), rowOp(VerbDelete, checkReg("n", "c", "web", ""), 0),
 }
 
 func FuzzDecodeTxn(f *testing.F) {
@@ -19,11 +19,11 @@ func FuzzDecodeTxn(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := DecodeTxn(TxnCommand(ops)[CommandHeader:])
+		decoded, err := DecodeTxn(TxnCommand(ops)[CommandHeader:])
 		if err != nil {
 			t.Fatalf("decode what was encoded: %v", err)
 		}
-		if d := cmp.Diff(ops, again); d != "" {
+		if d := cmp.Diff(ops, decoded); d != "" {
 			t.Fatal(d)
 		}
 		m := NewMachine()
@@ -32,21 +32,21 @@ func FuzzDecodeTxn(f *testing.F) {
 }
 
 func FuzzDecodeOutcome(f *testing.F) {
-	l := NewMachine()
-	s := stores{keys: l.View.KV, nodes: l.View.Catalog}
-	f.Add(AppendOutcome(nil, s.transact(1, someOperations)))
-	f.Add(AppendOutcome(nil, s.transact(2, someOperations[:1])))
-	f.Add(AppendOutcome(nil, s.transact(3, someOperations[3:4])))
+	m := NewMachine()
+	s := stores{keys: m.View.KV, nodes: m.View.Catalog}
+	f.Add(AppendOutcome(nil, s.applyTxn(1, someOperations)))
+	f.Add(AppendOutcome(nil, s.applyTxn(2, someOperations[:1])))
+	f.Add(AppendOutcome(nil, s.applyTxn(3, someOperations[3:4])))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		out, err := DecodeOutcome(b)
 		if err != nil {
 			return
 		}
-		again, err := DecodeOutcome(AppendOutcome(nil, out))
+		decoded, err := DecodeOutcome(AppendOutcome(nil, out))
 		if err != nil {
 			t.Fatalf("decode what was encoded: %v", err)
 		}
-		if d := cmp.Diff(out, again); d != "" {
+		if d := cmp.Diff(out, decoded); d != "" {
 			t.Fatal(d)
 		}
 	})

@@ -22,15 +22,15 @@ func rowOp(v Verb, reg catalog.Registration, index uint64) Operation {
 	return Operation{Verb: v, Index: index, Row: &reg}
 }
 
-func aNode(name string) catalog.Registration {
+func nodeReg(name string) catalog.Registration {
 	return catalog.Registration{Node: catalog.Node{Node: name, Address: "10.0.0.1"}}
 }
 
-func aService(node, id string) catalog.Registration {
+func serviceReg(node, id string) catalog.Registration {
 	return catalog.Registration{Node: catalog.Node{Node: node}, Service: &catalog.Service{ID: id, Service: "web"}}
 }
 
-func aCheck(node, id, service, status string) catalog.Registration {
+func checkReg(node, id, service, status string) catalog.Registration {
 	return catalog.Registration{Node: catalog.Node{Node: node}, Checks: []catalog.Check{{CheckID: id, ServiceID: service, Status: status}}}
 }
 
@@ -70,17 +70,17 @@ func (l *testLog) txn(ops ...Operation) Outcome {
 	return out
 }
 
-// state is the hash of all but the index of the last entry.
-func (l *testLog) state() uint64 {
+// stateHash is the hash of all but the index of the last entry.
+func (l *testLog) stateHash() uint64 {
 	v := *l.View
 	v.Index = 0
 	return v.Hash()
 }
 
-func TestATransactionThatFailsLeavesNoTrace(t *testing.T) {
+func TestFailedTransactionHasNoEffect(t *testing.T) {
 	l := newTestLog(t)
-	l.txn(keyOp(VerbSet, "a", "1", 0), rowOp(VerbSet, aNode("n"), 0), rowOp(VerbSet, aService("n", "web"), 0), rowOp(VerbSet, aCheck("n", "c", "web", catalog.Passing), 0))
-	before := l.state()
+	l.txn(keyOp(VerbSet, "a", "1", 0), rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbSet, serviceReg("n", "web"), 0), rowOp(VerbSet, checkReg("n", "c", "web", catalog.Passing), 0))
+	before := l.stateHash()
 	woken := 0
 	w := radix.NewWaiter(func() { woken++ })
 	defer w.Stop()
@@ -92,15 +92,15 @@ func TestATransactionThatFailsLeavesNoTrace(t *testing.T) {
 	l.View.Catalog.ChecksInState(catalog.AnyState, w)
 	out := l.txn(
 		keyOp(VerbSet, "a", "2", 0), keyOp(VerbSet, "b", "2", 0), keyOp(VerbDeleteTree, "", "", 0),
-		rowOp(VerbSet, aCheck("n", "c", "web", catalog.Critical), 0),
-		rowOp(VerbSet, aService("n", "web2"), 0),
-		rowOp(VerbDelete, aNode("n"), 0),
+		rowOp(VerbSet, checkReg("n", "c", "web", catalog.Critical), 0),
+		rowOp(VerbSet, serviceReg("n", "web2"), 0),
+		rowOp(VerbDelete, nodeReg("n"), 0),
 		keyOp(VerbGet, "nothing", "", 0),
 	)
 	if want := []OpError{{6, `key "nothing" doesn't exist`}}; !slices.Equal(out.Errors, want) || out.Results != nil {
 		t.Fatalf("got %+v", out)
 	}
-	if l.state() != before {
+	if l.stateHash() != before {
 		t.Error("the state has changed")
 	}
 	if woken > 0 {
@@ -113,16 +113,16 @@ func TestATransactionThatFailsLeavesNoTrace(t *testing.T) {
 }
 
 // What shares a batch with a transaction is not rolled back with it.
-func TestARollbackTakesNothingElseAlong(t *testing.T) {
+func TestRollbackKeepsOtherCommandsInBatch(t *testing.T) {
 	l := newTestLog(t)
 	set := func(key string) []byte { return KVCommand(kv.Command{Op: kv.OpSet, Key: key}) }
-	fails := TxnCommand([]Operation{keyOp(VerbDelete, "before", "", 0), rowOp(VerbSet, aNode("n2"), 0), keyOp(VerbGet, "nothing", "", 0)})
-	works := TxnCommand([]Operation{keyOp(VerbSet, "txn", "", 0)})
+	failing := TxnCommand([]Operation{keyOp(VerbDelete, "before", "", 0), rowOp(VerbSet, nodeReg("n2"), 0), keyOp(VerbGet, "nothing", "", 0)})
+	succeeding := TxnCommand([]Operation{keyOp(VerbSet, "txn", "", 0)})
 	woken := 0
 	w := radix.NewWaiter(func() { woken++ })
 	defer w.Stop()
 	l.View.KV.Get("before", w)
-	results := l.apply(set("before"), RegisterCommand(aNode("n")), fails, set("between"), works, fails, set("after"))
+	results := l.apply(set("before"), RegisterCommand(nodeReg("n")), failing, set("between"), succeeding, failing, set("after"))
 	for i, want := range []bool{true, true, false, true, true, false, true} {
 		if results[i].OK != want || results[i].Err != "" {
 			t.Errorf("entry %d: %+v", i+1, results[i])
@@ -140,37 +140,37 @@ func TestARollbackTakesNothingElseAlong(t *testing.T) {
 }
 
 // A deletion by a transaction is one like any other: it leaves the same marks.
-func TestATransactionMarksWhatItDeletesLikeACommand(t *testing.T) {
-	one, other := newTestLog(t), newTestLog(t)
-	for _, l := range []*testLog{one, other} {
-		l.txn(rowOp(VerbSet, aNode("n"), 0), rowOp(VerbSet, aService("n", "web"), 0), rowOp(VerbSet, aCheck("n", "c", "web", catalog.Passing), 0), keyOp(VerbSet, "a/b", "", 0))
+func TestTransactionDeletesLikeStandaloneCommand(t *testing.T) {
+	viaTxn, viaCommand := newTestLog(t), newTestLog(t)
+	for _, l := range []*testLog{viaTxn, viaCommand} {
+		l.txn(rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbSet, serviceReg("n", "web"), 0), rowOp(VerbSet, checkReg("n", "c", "web", catalog.Passing), 0), keyOp(VerbSet, "a/b", "", 0))
 	}
 	d := catalog.Deregistration{Node: "n", CheckID: "c"}
 	for _, id := range []string{"c", "web", ""} {
-		reg := aNode("n")
+		reg := nodeReg("n")
 		switch id {
 		case "c":
-			reg = aCheck("n", "c", "", "")
+			reg = checkReg("n", "c", "", "")
 		case "web":
 			d = catalog.Deregistration{Node: "n", ServiceID: "web"}
-			reg = aService("n", "web")
+			reg = serviceReg("n", "web")
 		default:
 			d = catalog.Deregistration{Node: "n"}
 		}
-		one.txn(rowOp(VerbDelete, reg, 0))
-		other.apply(DeregisterCommand(d))
-		if one.View.Hash() != other.View.Hash() {
+		viaTxn.txn(rowOp(VerbDelete, reg, 0))
+		viaCommand.apply(DeregisterCommand(d))
+		if viaTxn.View.Hash() != viaCommand.View.Hash() {
 			t.Errorf("after the deletion of %+v the states differ", d)
 		}
 	}
-	one.txn(keyOp(VerbDeleteTree, "a/", "", 0))
-	other.apply(KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: "a/"}))
-	if one.View.Hash() != other.View.Hash() {
+	viaTxn.txn(keyOp(VerbDeleteTree, "a/", "", 0))
+	viaCommand.apply(KVCommand(kv.Command{Op: kv.OpDeleteTree, Key: "a/"}))
+	if viaTxn.View.Hash() != viaCommand.View.Hash() {
 		t.Error("after the deletion of a tree the states differ")
 	}
 }
 
-func TestAnAnswerThatIsTooLargeRollsBack(t *testing.T) {
+func TestOversizedOutcomeRollsBack(t *testing.T) {
 	l := newTestLog(t)
 	for i := range 3 {
 		l.apply(KVCommand(kv.Command{Op: kv.OpSet, Key: fmt.Sprint("k", i), Value: make([]byte, kv.MaxValue)}))
@@ -194,15 +194,15 @@ func TestAnAnswerThatIsTooLargeRollsBack(t *testing.T) {
 }
 
 // The largest answers that there can be are within what crosses the wire.
-func TestEveryOutcomeCrossesTheWire(t *testing.T) {
+func TestLargestOutcomesFitInResultData(t *testing.T) {
 	l := newTestLog(t)
 	long := strings.Repeat("\u2028", kv.MaxKey/3) // a byte of it becomes two in an error
-	var fails, works []Operation
+	var failing, succeeding []Operation
 	for i := range MaxOperations {
-		fails = append(fails, keyOp(VerbGet, long, "", 0))
-		works = append(works, keyOp(VerbSet, fmt.Sprint(long[:2000], i), "", 0))
+		failing = append(failing, keyOp(VerbGet, long, "", 0))
+		succeeding = append(succeeding, keyOp(VerbSet, fmt.Sprint(long[:2000], i), "", 0))
 	}
-	for _, ops := range [][]Operation{fails, works} {
+	for _, ops := range [][]Operation{failing, succeeding} {
 		res := l.apply(TxnCommand(ops))[0]
 		if len(res.Data) > MaxResultData {
 			t.Errorf("%d bytes, at most %d reach another server", len(res.Data), MaxResultData)
@@ -210,10 +210,10 @@ func TestEveryOutcomeCrossesTheWire(t *testing.T) {
 	}
 }
 
-func TestATransactionReadsWhatItWrote(t *testing.T) {
+func TestTransactionReadsItsOwnWrites(t *testing.T) {
 	l := newTestLog(t)
 	out := l.txn(keyOp(VerbSet, "a", "1", 0), keyOp(VerbGet, "a", "", 0), keyOp(VerbCAS, "a", "2", 1), keyOp(VerbGet, "a", "", 0),
-		rowOp(VerbSet, aNode("n"), 0), rowOp(VerbGet, aNode("N"), 0))
+		rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbGet, nodeReg("N"), 0))
 	if len(out.Errors) > 0 || len(out.Results) != 6 {
 		t.Fatalf("got %+v", out)
 	}
@@ -225,9 +225,9 @@ func TestATransactionReadsWhatItWrote(t *testing.T) {
 	}
 }
 
-// aSession is the command that begins a session of node n, which depends on
+// sessionCommand is the command that begins a session of node n, which depends on
 // check c.
-func aSession(id string, delay time.Duration) []byte {
+func sessionCommand(id string, delay time.Duration) []byte {
 	return KVCommand(kv.Command{Op: kv.OpSessionCreate, Create: &kv.Session{
 		ID: id, Node: "n", Behavior: kv.BehaviorRelease, LockDelay: delay, NodeChecks: []string{"c"}, TTL: time.Minute,
 	}})
@@ -239,56 +239,56 @@ func lockOp(v Verb, key, session string) Operation {
 	return op
 }
 
-func TestTransactionsTakeAndGiveBackLocks(t *testing.T) {
+func TestTransactionsAcquireAndReleaseLocks(t *testing.T) {
 	l := newTestLog(t)
-	l.txn(rowOp(VerbSet, aNode("n"), 0), rowOp(VerbSet, aCheck("n", "c", "", catalog.Passing), 0))
-	l.apply(aSession("s1", time.Second), aSession("s2", 0))
-	fails := func(want string, op Operation) {
+	l.txn(rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbSet, checkReg("n", "c", "", catalog.Passing), 0))
+	l.apply(sessionCommand("s1", time.Second), sessionCommand("s2", 0))
+	expectError := func(want string, op Operation) {
 		t.Helper()
 		if out := l.txn(op); len(out.Errors) != 1 || out.Errors[0].What != want {
 			t.Errorf("got %+v, want %q", out, want)
 		}
 	}
-	fails(`kv: acquire key "a": invalid session "s9"`, lockOp(VerbLock, "a", "s9"))
-	fails(`failed to unlock key "a", lock isn't held, or is held by another session`, lockOp(VerbUnlock, "a", "s1"))
+	expectError(`kv: acquire key "a": invalid session "s9"`, lockOp(VerbLock, "a", "s9"))
+	expectError(`failed to unlock key "a", lock isn't held, or is held by another session`, lockOp(VerbUnlock, "a", "s1"))
 	out := l.txn(lockOp(VerbLock, "a", "s1"), lockOp(VerbCheckSession, "a", "s1"), lockOp(VerbLock, "b", "s1"))
 	if len(out.Errors) > 0 || out.Results[0].Entry.Session != "s1" || out.Results[0].Entry.LockIndex != 1 {
 		t.Fatalf("got %+v", out)
 	}
-	fails(`failed to lock key "a", lock is already held`, lockOp(VerbLock, "a", "s2"))
-	fails(`failed to unlock key "a", lock isn't held, or is held by another session`, lockOp(VerbUnlock, "a", "s2"))
-	fails(`failed session check for key "a", current session "s1" != "s2"`, lockOp(VerbCheckSession, "a", "s2"))
+	expectError(`failed to lock key "a", lock is already held`, lockOp(VerbLock, "a", "s2"))
+	expectError(`failed to unlock key "a", lock isn't held, or is held by another session`, lockOp(VerbUnlock, "a", "s2"))
+	expectError(`failed session check for key "a", current session "s1" != "s2"`, lockOp(VerbCheckSession, "a", "s2"))
 	out = l.txn(lockOp(VerbUnlock, "a", "s1"), lockOp(VerbLock, "a", "s2")) // passed on, and nobody in between
 	if len(out.Errors) > 0 || out.Results[0].Entry.Session != "" || out.Results[1].Entry.LockIndex != 2 {
 		t.Fatalf("got %+v", out)
 	}
 	l.apply(KVCommand(kv.Command{Op: kv.OpSessionDestroy, Session: "s1"}))
-	fails(`failed to lock key "b", it is held back by a lock-delay`, lockOp(VerbLock, "b", "s2"))
+	expectError(`failed to lock key "b", it is held back by a lock-delay`, lockOp(VerbLock, "b", "s2"))
 }
 
-func TestATransactionEndsTheSessionsThatDependOnWhatItTakesAway(t *testing.T) {
+func TestTransactionInvalidatesDependentSessions(t *testing.T) {
 	for name, op := range map[string]Operation{
-		"the check becomes critical": rowOp(VerbSet, aCheck("n", "c", "", catalog.Critical), 0),
-		"the check is removed":       rowOp(VerbDelete, aCheck("n", "c", "", ""), 0),
-		"the node is removed":        rowOp(VerbDelete, aNode("n"), 0),
+		"the check becomes critical": rowOp(VerbSet, checkReg("n", "c", "", catalog.Critical), 0),
+		"the check is removed":       rowOp(VerbDelete, checkReg("n", "c", "", ""), 0),
+		"the node is removed":        rowOp(VerbDelete, nodeReg("n"), 0),
 	} {
 		l := newTestLog(t)
-		l.txn(rowOp(VerbSet, aNode("n"), 0), rowOp(VerbSet, aCheck("n", "c", "", catalog.Passing), 0))
-		l.apply(aSession("s1", time.Second))
+		l.txn(rowOp(VerbSet, nodeReg("n"), 0), rowOp(VerbSet, checkReg("n", "c", "", catalog.Passing), 0))
+		l.apply(sessionCommand("s1", time.Second))
 		l.txn(lockOp(VerbLock, "a", "s1"))
-		before, timers := l.state(), len(l.Begun)
+		before, timers := l.stateHash(), len(l.StartedTimers)
 		if out := l.txn(op, keyOp(VerbGet, "nothing", "", 0)); len(out.Errors) != 1 {
 			t.Fatalf("%s: %+v", name, out)
 		}
-		if l.state() != before || len(l.Begun) != timers {
+		if l.stateHash() != before || len(l.StartedTimers) != timers {
 			t.Errorf("%s, and it is rolled back: it left a trace", name)
 		}
 		out := l.txn(op, lockOp(VerbCheckSession, "a", ""))
-		if x, _ := l.View.KV.Session("s1", nil); x != nil || len(out.Errors) > 0 {
-			t.Errorf("%s: session %+v, %+v", name, x, out.Errors)
+		if sess, _ := l.View.KV.Session("s1", nil); sess != nil || len(out.Errors) > 0 {
+			t.Errorf("%s: session %+v, %+v", name, sess, out.Errors)
 		}
-		if len(l.Begun) != timers+1 {
-			t.Errorf("%s: %d timers began, want that of the lock-delay", name, len(l.Begun)-timers)
+		if len(l.StartedTimers) != timers+1 {
+			t.Errorf("%s: %d timers began, want that of the lock-delay", name, len(l.StartedTimers)-timers)
 		}
 	}
 }

@@ -20,22 +20,22 @@ import (
 //	error:      | operation | text |
 //	result:     | onKey | kv entry |  or  | onRow | catalog row |
 const (
-	onKey = 1
-	onRow = 2
+	targetKey = 1
+	targetRow = 2
 )
 
 // TxnCommand encodes a transaction of at most MaxOperations.
 func TxnCommand(ops []Operation) []byte {
-	b := wire.AppendUvarint(BeginCommand(KindTxn, 128*len(ops)), uint64(len(ops)))
+	b := wire.AppendUvarint(NewCommandHeader(KindTxn, 128*len(ops)), uint64(len(ops)))
 	for _, op := range ops {
-		var on byte
+		var target byte
 		var payload []byte
 		if op.Entry != nil {
-			on, payload = onKey, kv.AppendEntry(nil, op.Entry)
+			target, payload = targetKey, kv.AppendEntry(nil, op.Entry)
 		} else {
-			on, payload = onRow, catalog.AppendCommand(nil, catalog.Command{Op: catalog.OpRegister, Registration: *op.Row})
+			target, payload = targetRow, catalog.AppendCommand(nil, catalog.Command{Op: catalog.OpRegister, Registration: *op.Row})
 		}
-		b = wire.AppendUvarint(append(b, on, byte(op.Verb)), op.Index)
+		b = wire.AppendUvarint(append(b, target, byte(op.Verb)), op.Index)
 		b = wire.AppendBytes(b, payload)
 		raiseLevel(b, levelOf(op.Verb))
 	}
@@ -61,19 +61,19 @@ func DecodeTxn(b []byte) ([]Operation, error) {
 }
 
 func decodeOperation(r *wire.Reader) Operation {
-	on, op := r.Byte(), Operation{Verb: Verb(r.Byte()), Index: r.Uvarint()}
+	target, op := r.Byte(), Operation{Verb: Verb(r.Byte()), Index: r.Uvarint()}
 	payload := r.Bytes(MaxCommand)
 	switch {
 	case r.Err() != nil:
 	case op.Verb == 0 || op.Verb >= verbEnd:
 		r.Fail(fmt.Errorf("%w: %v", wire.ErrNewer, op.Verb))
-	case on == onKey:
+	case target == targetKey:
 		p := wire.NewReader(payload)
 		op.Entry = kv.DecodeEntry(p)
 		if err := p.Close(); err != nil {
 			r.Fail(err)
 		}
-	case on == onRow:
+	case target == targetRow:
 		c, err := catalog.DecodeCommand(payload)
 		if err == nil && (c.Op != catalog.OpRegister || len(c.Registration.Checks) > 1) {
 			err = fmt.Errorf("%w: an operation is on one row", wire.ErrValue)
@@ -83,7 +83,7 @@ func decodeOperation(r *wire.Reader) Operation {
 		}
 		op.Row = &c.Registration
 	default:
-		r.Fail(fmt.Errorf("%w: operation on %d", wire.ErrNewer, on))
+		r.Fail(fmt.Errorf("%w: operation on %d", wire.ErrNewer, target))
 	}
 	return op
 }
@@ -96,9 +96,9 @@ func AppendOutcome(b []byte, out Outcome) []byte {
 	b = wire.AppendUvarint(b, uint64(len(out.Results)))
 	for _, res := range out.Results {
 		if res.Entry != nil {
-			b = kv.AppendEntry(append(b, onKey), res.Entry)
+			b = kv.AppendEntry(append(b, targetKey), res.Entry)
 		} else {
-			b = catalog.AppendRow(append(b, onRow), res.Row)
+			b = catalog.AppendRow(append(b, targetRow), res.Row)
 		}
 	}
 	return b
@@ -118,13 +118,13 @@ func DecodeOutcome(b []byte) (Outcome, error) {
 	}
 	n = r.Count(8)
 	for i := 0; i < n && r.Err() == nil; i++ {
-		switch on := r.Byte(); on {
-		case onKey:
+		switch target := r.Byte(); target {
+		case targetKey:
 			out.Results = append(out.Results, OpResult{Entry: kv.DecodeEntry(r)})
-		case onRow:
+		case targetRow:
 			out.Results = append(out.Results, OpResult{Row: catalog.DecodeRow(r)})
 		default:
-			r.Fail(fmt.Errorf("%w: result on %d", wire.ErrValue, on))
+			r.Fail(fmt.Errorf("%w: result on %d", wire.ErrValue, target))
 		}
 	}
 	if err := r.Close(); err != nil {

@@ -33,8 +33,8 @@ type Server struct {
 
 func serverOf(m swim.Member) Server { return Server{m.Name, m.Addr, roster.AgentOf(m).Addr} }
 
-// beats reports whether b takes precedence over another binding of the same name.
-func (b Binding) beats(other Binding) bool {
+// supersedes reports whether b takes precedence over another binding of the same name.
+func (b Binding) supersedes(other Binding) bool {
 	return other.Cluster == 0 || cmp.Or(cmp.Compare(other.Version, b.Version), cmp.Compare(b.Since, other.Since), cmp.Compare(b.Cluster, other.Cluster)) < 0
 }
 
@@ -51,14 +51,14 @@ func (d *Directory) Bindings() (all []Binding) {
 // Load adds the bindings that the driver has stored.
 func (d *Directory) Load(stored []Binding) {
 	d.merge(stored)
-	d.Stored(d.Bindings())
+	d.MarkStored(d.Bindings())
 }
 
-// Stored reports that bindings are on disk. A new binding is not used before that,
+// MarkStored reports that bindings are on disk. A new binding is not used before that,
 // or a crash could free a name whose cluster has already acknowledged a write.
-func (d *Directory) Stored(bindings []Binding) {
+func (d *Directory) MarkStored(bindings []Binding) {
 	for _, b := range bindings {
-		d.named(b.Name).stored = b.Cluster
+		d.getOrAdd(b.Name).stored = b.Cluster
 	}
 }
 
@@ -67,14 +67,14 @@ func (d *Directory) merge(bindings []Binding) {
 		if b.Cluster == 0 || b.Name == "" {
 			continue
 		}
-		switch c := d.named(b.Name); {
+		switch c := d.getOrAdd(b.Name); {
 		case b.Cluster == c.Cluster && b.Version == c.Version:
 			c.Since, c.Epoch = min(c.Since, b.Since), max(c.Epoch, b.Epoch)
 			if !c.inGossip && b.Revision > c.Revision {
 				c.Servers = b.Servers
 			}
 			c.Revision = max(c.Revision, b.Revision)
-		case b.beats(c.Binding):
+		case b.supersedes(c.Binding):
 			c.rebind(b)
 		}
 	}
@@ -104,30 +104,30 @@ func (d *Directory) Unbound() (names []string) {
 // have asked the other servers for their bindings first. If several clusters claim the
 // name, it stays free until an operator accepts one.
 func (d *Directory) Bind(name string, unixMilli int64) {
-	c := d.named(name)
+	c := d.getOrAdd(name)
 	var found roster.Identity
 	for _, m := range d.members {
 		if a := roster.AgentOf(m); c.hasName(a.Datacenter) && a.Cluster != 0 && !m.State.Gone() && (found.Cluster == 0 || m.State.Live()) {
 			found = a.Identity
 		}
 	}
-	rival := func(k Candidate) bool { return k.Cluster != found.Cluster }
-	if c.Cluster == 0 && found.Cluster != 0 && !slices.ContainsFunc(d.Candidates(name), rival) {
+	isRival := func(k Candidate) bool { return k.Cluster != found.Cluster }
+	if c.Cluster == 0 && found.Cluster != 0 && !slices.ContainsFunc(d.Candidates(name), isRival) {
 		c.rebind(Binding{Name: c.Name, Identity: roster.Identity{Cluster: found.Cluster}, Since: unixMilli})
 		d.refresh()
 	}
 }
 
 // Accept gives a name to a candidate, in place of the cluster that has it.
-func (d *Directory) Accept(name string, k Candidate, unixMilli int64) {
-	c := d.named(name)
-	c.rebind(Binding{Name: c.Name, Identity: k.Identity, Version: c.Version + 1, Since: unixMilli, Servers: k.Servers})
+func (d *Directory) Accept(name string, candidate Candidate, unixMilli int64) {
+	c := d.getOrAdd(name)
+	c.rebind(Binding{Name: c.Name, Identity: candidate.Identity, Version: c.Version + 1, Since: unixMilli, Servers: candidate.Servers})
 	d.refresh()
 }
 
 // Identity returns the identity that a request for a datacenter must carry. It is zero
 // for servers that do not state their cluster. The value changes with the binding.
-func (d *Directory) Identity(name string) *roster.Identity { return &d.named(name).Identity }
+func (d *Directory) Identity(name string) *roster.Identity { return &d.getOrAdd(name).Identity }
 
 // Absent returns the stored servers of the datacenters that gossip does not know, as
 // after a restart. They have the form of failed members.
@@ -135,7 +135,7 @@ func (d *Directory) Absent() (members []swim.Member) {
 	for _, c := range d.sorted() {
 		if !c.inGossip {
 			for _, s := range c.Servers {
-				members = append(members, Peer{c.Name, c.Identity, s}.member())
+				members = append(members, Peer{c.Name, c.Identity, s}.toFailedMember())
 			}
 		}
 	}
@@ -156,14 +156,14 @@ func (d *Directory) Forget(server string) (found bool) {
 
 // Expire forgets the servers that have been absent for the given time, as gossip does
 // with failed members. now must be positive.
-func (d *Directory) Expire(now, after time.Duration) {
+func (d *Directory) Expire(now, timeout time.Duration) {
 	for _, c := range d.sorted() {
 		switch {
 		case c.inGossip || len(c.Servers) == 0:
 			c.absentSince = 0
 		case c.absentSince == 0:
 			c.absentSince = now
-		case now-c.absentSince >= after:
+		case now-c.absentSince >= timeout:
 			c.setServers(nil)
 		}
 	}
@@ -174,7 +174,7 @@ func (d *Directory) Expire(now, after time.Duration) {
 // that has its datacenter's name. cluster is 0 if the caller does not state it.
 func (d *Directory) CheckCaller(datacenter string, cluster raft.ClusterID) error {
 	if c := d.datacenters[strings.ToLower(datacenter)]; c != nil && c.Cluster != 0 && cluster != 0 && cluster != c.Cluster {
-		return &TakenError{c.Name, d.own, c.Cluster, cluster}
+		return &NameTakenError{c.Name, d.localDC, c.Cluster, cluster}
 	}
 	return nil
 }

@@ -25,15 +25,15 @@ type Directory struct {
 	// not heard of yet.
 	Joining bool
 
-	own         string
+	localDC     string
 	id          string
-	out         bool                   // the own datacenter has left the WAN pool
+	leftPool    bool                   // the own datacenter has left the WAN pool
 	members     []swim.Member          // the servers in the WAN pool, in this server's own order
 	datacenters map[string]*datacenter // by name in lower case
 
-	sightings []sighting
-	news      bool        // see Sighted
-	refused   *TakenError // see Refused
+	sightings    []sighting
+	newCandidate bool            // see Sighted
+	rejection    *NameTakenError // see Refused
 }
 
 type datacenter struct {
@@ -50,28 +50,28 @@ type datacenter struct {
 
 func (c *datacenter) hasName(name string) bool { return strings.EqualFold(c.Name, name) }
 
-// listed reports whether the datacenter has servers.
-func (c *datacenter) listed() bool { return c.unbound || len(c.pool.Addrs()) > 0 }
+// hasServers reports whether the datacenter has servers.
+func (c *datacenter) hasServers() bool { return c.unbound || len(c.pool.Addrs()) > 0 }
 
-// unknown is a distance that was not measured. It is longer than any that was.
-const unknown = time.Duration(math.MaxInt64)
+// unknownDistance is a distance that was not measured. It is longer than any that was.
+const unknownDistance = time.Duration(math.MaxInt64)
 
 // New returns a directory that knows only the server's own datacenter. id is the
 // server's own. It gives each server of a datacenter another order in which to ask
 // the servers of the next, so that they share the load.
-func New(own, id string) *Directory {
-	d := &Directory{own: own, id: id, datacenters: map[string]*datacenter{}}
-	d.named(own).distance = 0
+func New(localDC, id string) *Directory {
+	d := &Directory{localDC: localDC, id: id, datacenters: map[string]*datacenter{}}
+	d.getOrAdd(localDC).distance = 0
 	return d
 }
 
-func (d *Directory) isOwn(name string) bool { return strings.EqualFold(name, d.own) }
+func (d *Directory) isLocal(name string) bool { return strings.EqualFold(name, d.localDC) }
 
-// named returns the datacenter with a name, and adds it if it is new.
-func (d *Directory) named(name string) *datacenter {
+// getOrAdd returns the datacenter with a name, and adds it if it is new.
+func (d *Directory) getOrAdd(name string) *datacenter {
 	key := strings.ToLower(name)
 	if d.datacenters[key] == nil {
-		d.datacenters[key] = &datacenter{Binding: Binding{Name: name}, pool: new(forward.Pool), distance: unknown}
+		d.datacenters[key] = &datacenter{Binding: Binding{Name: name}, pool: new(forward.Pool), distance: unknownDistance}
 	}
 	return d.datacenters[key]
 }
@@ -93,7 +93,7 @@ func (d *Directory) Update(members []swim.Member, rtt func(member string) time.D
 	slices.SortStableFunc(d.members, func(a, b swim.Member) int { return cmp.Compare(d.rank(a.Name), d.rank(b.Name)) })
 	rtts := map[*datacenter][]time.Duration{}
 	for _, m := range d.members {
-		c := d.named(roster.AgentOf(m).Datacenter)
+		c := d.getOrAdd(roster.AgentOf(m).Datacenter)
 		if t := rtt(m.Name); t > 0 && !m.State.Gone() {
 			rtts[c] = append(rtts[c], t)
 		}
@@ -101,16 +101,16 @@ func (d *Directory) Update(members []swim.Member, rtt func(member string) time.D
 	for _, c := range d.sorted() {
 		c.distance = median(rtts[c])
 	}
-	d.named(d.own).distance = 0
+	d.getOrAdd(d.localDC).distance = 0
 	d.refresh()
 }
 
 func (d *Directory) rank(server string) uint32 { return crc32.ChecksumIEEE([]byte(d.id + server)) }
 
-// SetOut says whether the own datacenter has left the WAN pool. While it is out, the
+// SetLeftPool says whether the own datacenter has left the WAN pool. While it is out, the
 // other datacenters have no servers, but their names stay bound.
-func (d *Directory) SetOut(out bool) {
-	d.out, d.Joining = out, d.Joining && !out
+func (d *Directory) SetLeftPool(left bool) {
+	d.leftPool, d.Joining = left, d.Joining && !left
 	d.refresh()
 }
 
@@ -118,18 +118,18 @@ func (d *Directory) SetOut(out bool) {
 func (d *Directory) refresh() {
 	members := map[*datacenter][]swim.Member{}
 	for _, m := range d.members {
-		c := d.named(roster.AgentOf(m).Datacenter)
+		c := d.getOrAdd(roster.AgentOf(m).Datacenter)
 		members[c] = append(members[c], m)
 	}
 	for _, c := range d.sorted() {
-		if d.isOwn(c.Name) || d.out {
+		if d.isLocal(c.Name) || d.leftPool {
 			c.Servers, c.unbound = nil, false
 			c.pool.Update(nil)
 		} else {
 			d.refreshOne(c, members[c])
 		}
 	}
-	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return d.out || d.accepts(s.Datacenter, s.Identity) })
+	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return d.leftPool || d.accepts(s.Datacenter, s.Identity) })
 }
 
 // refreshOne selects the servers of another datacenter from the members with its name.
@@ -141,7 +141,7 @@ func (d *Directory) refreshOne(c *datacenter, members []swim.Member) {
 	c.unbound = false
 	for _, m := range members {
 		a := roster.AgentOf(m)
-		bound := c.Cluster != 0 && a.Cluster == c.Cluster || !a.SaysCluster && c.Version == 0
+		bound := c.Cluster != 0 && a.Cluster == c.Cluster || !a.HasClusterTag && c.Version == 0
 		inGossip = inGossip || bound
 		switch {
 		case m.State.Gone():
@@ -168,7 +168,7 @@ func (d *Directory) refreshOne(c *datacenter, members []swim.Member) {
 // median returns the median of all, or unknown if there is none.
 func median(all []time.Duration) time.Duration {
 	if len(all) == 0 {
-		return unknown
+		return unknownDistance
 	}
 	slices.Sort(all)
 	return all[len(all)/2]
@@ -177,7 +177,7 @@ func median(all []time.Duration) time.Duration {
 // Names returns the names of all known datacenters: the own one first, then the
 // others by distance. Those at the same distance are sorted by name.
 func (d *Directory) Names() []string {
-	all := slices.DeleteFunc(d.sorted(), func(c *datacenter) bool { return !c.listed() && !d.isOwn(c.Name) })
+	all := slices.DeleteFunc(d.sorted(), func(c *datacenter) bool { return !c.hasServers() && !d.isLocal(c.Name) })
 	slices.SortFunc(all, func(a, b *datacenter) int {
 		return cmp.Or(cmp.Compare(a.distance, b.distance), cmp.Compare(a.Name, b.Name))
 	})

@@ -33,8 +33,8 @@ func peerOf(m swim.Member) Peer {
 	return Peer{a.Datacenter, a.Identity, serverOf(m)}
 }
 
-// member returns the peer as a failed member.
-func (p Peer) member() swim.Member {
+// toFailedMember returns the peer as a failed member.
+func (p Peer) toFailedMember() swim.Member {
 	tags := roster.ServerTags(p.Datacenter, "", int(p.Addr.Port()))
 	p.SetTags(tags)
 	return swim.Member{Name: p.Name, Addr: p.Gossip, Tags: tags, State: swim.Dead}
@@ -46,8 +46,8 @@ type sighting struct {
 	responded bool // to the latest exchange
 }
 
-// Unstated stands for the cluster of a server that has not told its own. No cluster has it.
-const Unstated = ^raft.ClusterID(0)
+// UnknownCluster stands for the cluster of a server that has not told its own. No cluster has it.
+const UnknownCluster = ^raft.ClusterID(0)
 
 // maxSightings bounds what strangers can make a server remember.
 const maxSightings = 256
@@ -64,10 +64,10 @@ func (d *Directory) accepts(name string, id roster.Identity) bool {
 	return c != nil && c.Cluster != 0 && c.Accepts(id)
 }
 
-// sight adds a server to the next round of exchanges, unless it is accepted. It reports
+// addSighting adds a server to the next round of exchanges, unless it is accepted. It reports
 // whether the server is new.
-func (d *Directory) sight(p Peer, responded bool) bool {
-	if p.Cluster == 0 || !p.Addr.IsValid() || d.isOwn(p.Datacenter) || d.accepts(p.Datacenter, p.Identity) ||
+func (d *Directory) addSighting(p Peer, responded bool) bool {
+	if p.Cluster == 0 || !p.Addr.IsValid() || d.isLocal(p.Datacenter) || d.accepts(p.Datacenter, p.Identity) ||
 		len(d.sightings) == maxSightings || slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.Addr == p.Addr }) {
 		return false
 	}
@@ -75,21 +75,21 @@ func (d *Directory) sight(p Peer, responded bool) bool {
 	return true
 }
 
-// Conflict reports that gossip has rejected a node because a member has its name. The
+// RecordConflict reports that gossip has rejected a node because a member has its name. The
 // node may be that member's successor in a rebuilt cluster. Gossip has not seen its
 // tags, so the next round asks it, at the member's port.
-func (d *Directory) Conflict(newcomer netip.AddrPort, holder swim.Member) {
+func (d *Directory) RecordConflict(addr netip.AddrPort, holder swim.Member) {
 	p := peerOf(holder)
-	p.Identity = roster.Identity{Cluster: Unstated}
-	p.Gossip, p.Addr = newcomer, netip.AddrPortFrom(newcomer.Addr(), p.Addr.Port())
-	d.news = d.sight(p, false) || d.news
+	p.Identity = roster.Identity{Cluster: UnknownCluster}
+	p.Gossip, p.Addr = addr, netip.AddrPortFrom(addr.Addr(), p.Addr.Port())
+	d.newCandidate = d.addSighting(p, false) || d.newCandidate
 }
 
-// Sighted reports whether there is a new candidate to check or to announce since the
+// TakeNewCandidate reports whether there is a new candidate to check or to announce since the
 // last call. Hearsay does not count, or two servers could trigger each other forever.
-func (d *Directory) Sighted() (news bool) {
-	news, d.news = d.news, false
-	return news
+func (d *Directory) TakeNewCandidate() (found bool) {
+	found, d.newCandidate = d.newCandidate, false
+	return found
 }
 
 // Claimed reports whether a cluster that is not accepted seems to use a name.
@@ -115,22 +115,22 @@ func (d *Directory) Candidates(name string) (all []Candidate) {
 	return all
 }
 
-// Outsiders returns the known servers that are not in the WAN pool, as failed members.
-func (d *Directory) Outsiders() []swim.Member {
+// ServersOutsidePool returns the known servers that are not in the WAN pool, as failed members.
+func (d *Directory) ServersOutsidePool() []swim.Member {
 	members := d.Absent()
 	for _, s := range d.sightings {
-		members = append(members, s.member())
+		members = append(members, s.toFailedMember())
 	}
 	return members
 }
 
 // Peers returns the servers of other datacenters with which to exchange bindings.
 // Those that gossip believes to have failed are included only on request.
-func (d *Directory) Peers(failed bool) (peers []Peer) {
-	members := slices.DeleteFunc(slices.Clone(d.members), func(m swim.Member) bool { return m.State.Gone() || !failed && !m.State.Live() })
-	for _, m := range append(members, d.Outsiders()...) {
+func (d *Directory) Peers(includeFailed bool) (peers []Peer) {
+	members := slices.DeleteFunc(slices.Clone(d.members), func(m swim.Member) bool { return m.State.Gone() || !includeFailed && !m.State.Live() })
+	for _, m := range append(members, d.ServersOutsidePool()...) {
 		p := peerOf(m)
-		if p.Addr.IsValid() && !d.isOwn(p.Datacenter) && !slices.ContainsFunc(peers, func(q Peer) bool { return q.Addr == p.Addr }) {
+		if p.Addr.IsValid() && !d.isLocal(p.Datacenter) && !slices.ContainsFunc(peers, func(q Peer) bool { return q.Addr == p.Addr }) {
 			peers = append(peers, p)
 		}
 	}
@@ -139,9 +139,9 @@ func (d *Directory) Peers(failed bool) (peers []Peer) {
 
 // Message returns what this server tells another.
 func (d *Directory) Message() Message {
-	m := Message{Datacenter: d.own, Identity: d.Self, Joining: d.Joining, Bindings: d.Bindings()}
+	m := Message{Datacenter: d.localDC, Identity: d.Self, Joining: d.Joining, Bindings: d.Bindings()}
 	for _, member := range d.members {
-		if p := peerOf(member); d.isOwn(p.Datacenter) && p.Cluster == d.Self.Cluster && member.State.Live() {
+		if p := peerOf(member); d.isLocal(p.Datacenter) && p.Cluster == d.Self.Cluster && member.State.Live() {
 			m.Servers = append(m.Servers, p.Server)
 		}
 	}
@@ -153,62 +153,62 @@ func (d *Directory) Message() Message {
 	return m
 }
 
-// Responded records that the server at p's address has responded with p's identity.
-func (d *Directory) Responded(p Peer) {
+// RecordResponse records that the server at p's address has responded with p's identity.
+func (d *Directory) RecordResponse(p Peer) {
 	known := slices.ContainsFunc(d.sightings, func(s sighting) bool { return s.responded && s.Addr == p.Addr })
-	d.Silent(p.Addr)
-	d.news = d.sight(p, true) && !known || d.news
+	d.RecordNoResponse(p.Addr)
+	d.newCandidate = d.addSighting(p, true) && !known || d.newCandidate
 }
 
-// Silent records that no server has responded at an address.
-func (d *Directory) Silent(addr netip.AddrPort) {
+// RecordNoResponse records that no server has responded at an address.
+func (d *Directory) RecordNoResponse(addr netip.AddrPort) {
 	d.sightings = slices.DeleteFunc(d.sightings, func(s sighting) bool { return s.Addr == addr })
 }
 
 // Receive merges another server's bindings into this server's, if each of the two
 // accepts the other's cluster. It reports whether it did.
 func (d *Directory) Receive(m Message) bool {
-	own := d.isOwn(m.Datacenter)
-	if d.out || d.Self.Cluster == 0 || m.Cluster == 0 || m.Datacenter == "" || own && m.Cluster != d.Self.Cluster {
+	fromLocal := d.isLocal(m.Datacenter)
+	if d.leftPool || d.Self.Cluster == 0 || m.Cluster == 0 || m.Datacenter == "" || fromLocal && m.Cluster != d.Self.Cluster {
 		return false
 	}
-	if !own && d.CheckCaller(m.Datacenter, m.Cluster) != nil {
+	if !fromLocal && d.CheckCaller(m.Datacenter, m.Cluster) != nil {
 		for _, s := range m.Servers {
-			d.sight(Peer{m.Datacenter, m.Identity, s}, false)
+			d.addSighting(Peer{m.Datacenter, m.Identity, s}, false)
 		}
 		return false
 	}
-	if i := slices.IndexFunc(m.Bindings, func(b Binding) bool { return d.isOwn(b.Name) }); i >= 0 {
+	if i := slices.IndexFunc(m.Bindings, func(b Binding) bool { return d.isLocal(b.Name) }); i >= 0 {
 		switch b := m.Bindings[i]; {
-		case b.Cluster == d.Self.Cluster && !own:
-			d.refused = nil
+		case b.Cluster == d.Self.Cluster && !fromLocal:
+			d.rejection = nil
 		case b.Cluster != d.Self.Cluster:
-			if b.beats(d.named(d.own).Binding) {
-				d.refused = &TakenError{d.own, m.Datacenter, b.Cluster, d.Self.Cluster}
+			if b.supersedes(d.getOrAdd(d.localDC).Binding) {
+				d.rejection = &NameTakenError{d.localDC, m.Datacenter, b.Cluster, d.Self.Cluster}
 			}
 			return false
 		}
 	}
 	d.merge(m.Bindings)
-	if c := d.datacenters[strings.ToLower(m.Datacenter)]; !own && c != nil && c.Cluster == m.Cluster {
+	if c := d.datacenters[strings.ToLower(m.Datacenter)]; !fromLocal && c != nil && c.Cluster == m.Cluster {
 		c.Epoch = max(c.Epoch, m.Epoch) // a recovery is followed without an operator
 		if !c.inGossip && len(m.Servers) > 0 {
 			c.setServers(m.Servers)
 		}
 	}
 	for _, p := range m.Candidates {
-		d.sight(p, false)
+		d.addSighting(p, false)
 	}
 	d.refresh()
 	return true
 }
 
-// Refused returns why the other datacenters refuse this cluster, or nil.
-func (d *Directory) Refused() error {
-	if d.refused == nil {
+// Rejection returns why the other datacenters refuse this cluster, or nil.
+func (d *Directory) Rejection() error {
+	if d.rejection == nil {
 		return nil
 	}
-	return d.refused
+	return d.rejection
 }
 
 // Listing is a name, and the clusters that claim it.
@@ -221,10 +221,10 @@ type Listing struct {
 func (d *Directory) List() (all []Listing) {
 	for _, c := range d.sorted() {
 		l := Listing{c.Binding, d.Candidates(c.Name)}
-		if d.isOwn(c.Name) {
+		if d.isLocal(c.Name) {
 			l.Identity, l.Servers = d.Self, d.Message().Servers
 		}
-		if l.Cluster != 0 || c.listed() || len(l.Candidates) > 0 {
+		if l.Cluster != 0 || c.hasServers() || len(l.Candidates) > 0 {
 			all = append(all, l)
 		}
 	}

@@ -8,17 +8,17 @@ import (
 	"praetor/swim"
 )
 
-// threeThere returns a directory that knows three servers of dc2.
-func threeThere() *Directory {
+// newTestDirectory returns a directory that knows three servers of dc2.
+func newTestDirectory() *Directory {
 	d := New("dc1", "a")
-	d.Update([]swim.Member{member(4, "dc2", swim.Alive), member(5, "dc2", swim.Alive), member(6, "dc2", swim.Alive)}, far)
+	d.Update([]swim.Member{wanMember(4, "dc2", swim.Alive), wanMember(5, "dc2", swim.Alive), wanMember(6, "dc2", swim.Alive)}, noRTT)
 	return d
 }
 
-func TestNoRequestTravelsInACircle(t *testing.T) {
-	_, err := threeThere().Route("dc2", "dc3")
-	var circle *CircleError
-	if !errors.As(err, &circle) || !strings.HasPrefix(err.Error(), "No path to datacenter") {
+func TestRequestIsNotForwardedTwice(t *testing.T) {
+	_, err := newTestDirectory().Route("dc2", "dc3")
+	var loopErr *LoopError
+	if !errors.As(err, &loopErr) || !strings.HasPrefix(err.Error(), "No path to datacenter") {
 		t.Errorf("%v", err)
 	}
 }

@@ -41,16 +41,16 @@ func (n *node) run() {
 			(<-n.events)(time.Since(n.start))
 		}
 		n.core.Tick(time.Since(n.start))
-		n.carryOut()
+		n.applyEffects()
 	}
 }
 
-func (n *node) carryOut() {
+func (n *node) applyEffects() {
 	for n.core.HasEffects() {
 		e := n.core.Effects()
 		for _, m := range e.Messages {
 			to := n.peers[m.To]
-			to.tell(func(now time.Duration) { to.core.Receive(now, m) })
+			to.enqueue(func(now time.Duration) { to.core.Receive(now, m) })
 		}
 		if e.Write != nil {
 			n.writes <- *e.Write
@@ -61,16 +61,16 @@ func (n *node) carryOut() {
 	}
 }
 
-// tell queues an event, or drops it if the queue is full.
-func (n *node) tell(f func(now time.Duration)) {
+// enqueue queues an event, or drops it if the queue is full.
+func (n *node) enqueue(f func(now time.Duration)) {
 	select {
 	case n.events <- f:
 	default:
 	}
 }
 
-// sync makes writes durable.
-func (n *node) sync(b *testing.B, w *wal.WAL) {
+// writeLoop makes writes durable.
+func (n *node) writeLoop(b *testing.B, w *wal.WAL) {
 	defer n.done.Done()
 	for {
 		var id raft.WriteID
@@ -120,7 +120,7 @@ func startCluster(b *testing.B, commit func([]raft.Entry)) *node {
 		nodes[id] = n
 		c.Voters = append(c.Voters, raft.Peer{ID: id})
 		done.Add(1)
-		go n.sync(b, w)
+		go n.writeLoop(b, w)
 	}
 	leader := nodes["n1"]
 	leader.commit = commit
@@ -131,7 +131,7 @@ func startCluster(b *testing.B, commit func([]raft.Entry)) *node {
 		done.Add(1)
 		go n.run()
 	}
-	leader.tell(func(time.Duration) {})
+	leader.enqueue(func(time.Duration) {})
 	b.Cleanup(func() { close(stop); done.Wait() })
 	return leader
 }
@@ -141,21 +141,21 @@ func startCluster(b *testing.B, commit func([]raft.Entry)) *node {
 func BenchmarkCluster(b *testing.B) {
 	for _, clients := range []int{1, 64, 1024} {
 		b.Run(fmt.Sprintf("%d clients", clients), func(b *testing.B) {
-			answers := make(chan struct{}, 2*clients)
+			commits := make(chan struct{}, 2*clients)
 			leader := startCluster(b, func(entries []raft.Entry) {
 				for _, e := range entries {
 					if e.Kind == raft.EntryCommand || e.Kind == raft.EntryConfig {
-						answers <- struct{}{}
+						commits <- struct{}{}
 					}
 				}
 			})
-			<-answers // the configuration: it leads
+			<-commits // the configuration: it leads
 			command := [][]byte{payload}
 			propose := func() {
 				leader.events <- func(now time.Duration) {
 					if _, _, err := leader.core.Propose(now, command); err != nil {
 						b.Error(err)
-						answers <- struct{}{}
+						commits <- struct{}{}
 					}
 				}
 			}
@@ -165,7 +165,7 @@ func BenchmarkCluster(b *testing.B) {
 				propose()
 			}
 			for n := range b.N {
-				<-answers
+				<-commits
 				if n+clients < b.N {
 					propose()
 				}
@@ -190,9 +190,9 @@ func BenchmarkConcurrentWriters(b *testing.B) {
 			go func() { syncs <- groupCommit(b, w, requests) }()
 			b.ReportAllocs()
 			b.ResetTimer()
-			var wait sync.WaitGroup
+			var wg sync.WaitGroup
 			for i := range writers {
-				wait.Go(func() {
+				wg.Go(func() {
 					durable := make(chan struct{}, 1)
 					for n := i; n < b.N; n += writers {
 						requests <- durable
@@ -200,7 +200,7 @@ func BenchmarkConcurrentWriters(b *testing.B) {
 					}
 				})
 			}
-			wait.Wait()
+			wg.Wait()
 			b.StopTimer()
 			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "entries/s")
 			close(requests)

@@ -14,10 +14,10 @@ import (
 	"praetor/sim/disk"
 )
 
-// history is a short sequence of operations that uses everything: appends with
+// shortHistory is a short sequence of operations that uses everything: appends with
 // and without sync, a conflict, a record of several sectors, a full segment,
 // own snapshots, a leader's snapshot, compaction, a restart.
-func history(r *rig) []func() error {
+func shortHistory(r *rig) []func() error {
 	hard := func(term raft.Term, vote raft.NodeID) *raft.HardState {
 		return &raft.HardState{Cluster: 9, Term: term, Vote: vote}
 	}
@@ -44,7 +44,7 @@ func history(r *rig) []func() error {
 		r.syncStep,
 		func() error { return r.wal.Compact(21) },
 		func() error { return r.append(raft.Write{Entries: entries(25, 1, 3)}) },
-		func() error { err := r.wal.Close(); r.model.durable(); return err },
+		func() error { err := r.wal.Close(); r.model.markDurable(); return err },
 		func() error { r.open(); return nil },
 	}
 }
@@ -56,20 +56,20 @@ func (r *rig) syncStep() error { return r.sync() }
 // may appear that was not written.
 func TestEveryCrashStateOfAShortHistoryRecovers(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
-	seen := everyCrashState(t, 1024, history)
-	for _, what := range []string{
+	seen := recoverEveryCrashState(t, 1024, shortHistory)
+	for _, repair := range []string{
 		"cut off an unfinished write",
 		"removed an unfinished file",
 		"removed a snapshot that is not the log's",
 	} {
-		if !seen[what] {
-			t.Errorf("no crash state led to: %s", what)
+		if !seen[repair] {
+			t.Errorf("no crash state led to: %s", repair)
 		}
 	}
 }
 
-// growth is a sequence of operations in which a segment grows twice.
-func growth(r *rig) []func() error {
+// growthHistory is a sequence of operations in which a segment grows twice.
+func growthHistory(r *rig) []func() error {
 	sized := func(i raft.Index, n int) []raft.Entry {
 		return []raft.Entry{{Index: i, Term: 1, Data: bytes.Repeat([]byte("x"), n)}}
 	}
@@ -89,21 +89,21 @@ func growth(r *rig) []func() error {
 // size, or the records, or both.
 func TestEveryCrashStateOfAGrowingSegmentRecovers(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
-	seen := everyCrashState(t, 1<<20, growth)
-	for _, what := range []string{
+	seen := recoverEveryCrashState(t, 1<<20, growthHistory)
+	for _, repair := range []string{
 		"cut off an unfinished write",
 		"file ends before the 2048 bytes that were preallocated; the log ends at offset 1248",
 	} {
-		if !seen[what] {
-			t.Errorf("no crash state led to %q, only to %v", what, slices.Sorted(maps.Keys(seen)))
+		if !seen[repair] {
+			t.Errorf("no crash state led to %q, only to %v", repair, slices.Sorted(maps.Keys(seen)))
 		}
 	}
 }
 
-// everyCrashState runs the history with segments of the given size, recovers
+// recoverEveryCrashState runs the history with segments of the given size, recovers
 // from every crash state on the way, and returns the kinds of repairs that
 // happened.
-func everyCrashState(t *testing.T, size int64, history func(*rig) []func() error) map[string]bool {
+func recoverEveryCrashState(t *testing.T, size int64, history func(*rig) []func() error) map[string]bool {
 	r := newRig(t, size)
 	seen := make(map[string]bool)
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -111,17 +111,17 @@ func everyCrashState(t *testing.T, size int64, history func(*rig) []func() error
 	r.disk.Fault = func(disk.Op) disk.Fault {
 		for d := range r.disk.CrashStates() {
 			states++
-			after := &rig{t: t, disk: d, size: r.size, model: r.model}
+			recovered := &rig{t: t, disk: d, size: r.size, model: r.model}
 			// Some restarts are interrupted by a second crash.
 			if states%7 == 0 {
-				after.crashWhileOpening(rng)
+				recovered.crashWhileOpening(rng)
 			}
-			after.open()
-			for _, repair := range after.wal.Repairs() {
-				what, _, _ := strings.Cut(repair.What, " (")
-				seen[what] = true
+			recovered.open()
+			for _, repair := range recovered.wal.Repairs() {
+				description, _, _ := strings.Cut(repair.What, " (")
+				seen[description] = true
 			}
-			after.goesOn()
+			recovered.checkAppendable()
 		}
 		return disk.Fault{}
 	}
@@ -134,12 +134,12 @@ func everyCrashState(t *testing.T, size int64, history func(*rig) []func() error
 	return seen
 }
 
-// goesOn checks that the log accepts and keeps another entry after recovery.
-func (r *rig) goesOn() {
+// checkAppendable checks that the log accepts and keeps another entry after recovery.
+func (r *rig) checkAppendable() {
 	r.t.Helper()
-	r.ok(r.append(raft.Write{Entries: entries(last(r.model.now)+1, 1, 9)}))
-	r.ok(r.sync())
-	r.loseAll()
+	r.must(r.append(raft.Write{Entries: entries(lastIndex(r.model.current)+1, 1, 9)}))
+	r.must(r.sync())
+	r.loseUnsynced()
 	r.open()
 }
 
@@ -171,34 +171,34 @@ func faultFor(k disk.OpKind) disk.FaultKind {
 
 // After a crash of only the program, Open may read writes from memory that are
 // not on the disk. What it returns must be durable even so.
-func TestWhatOpenReturnsIsDurable(t *testing.T) {
+func TestOpenReturnsDurableState(t *testing.T) {
 	r := newRig(t, 4096)
 	r.open()
-	r.ok(r.append(raft.Write{Entries: entries(1, 3, 1)}))
+	r.must(r.append(raft.Write{Entries: entries(1, 3, 1)}))
 	r.open() // not a crash: the writes are all there
-	if last(r.model.now) != 3 {
-		t.Fatalf("recovered %s", describe(r.model.now))
+	if lastIndex(r.model.current) != 3 {
+		t.Fatalf("recovered %s", describe(r.model.current))
 	}
-	r.loseAll()
+	r.loseUnsynced()
 	r.open()
 }
 
 // The same must hold after a failed fsync, when another fsync alone does not
 // help. Reference: Rebello et al., ATC 2020.
-func TestWhatOpenReturnsIsDurableAfterAFailedSync(t *testing.T) {
+func TestOpenReturnsDurableStateAfterFailedSync(t *testing.T) {
 	r := newRig(t, 4096)
 	r.open()
-	r.ok(r.append(raft.Write{Entries: entries(1, 3, 1)}))
+	r.must(r.append(raft.Write{Entries: entries(1, 3, 1)}))
 	r.disk.Fault = func(op disk.Op) disk.Fault { return disk.Fault{Kind: disk.FailedSync} }
 	if r.sync() == nil {
 		t.Fatal("sync did not fail")
 	}
 	r.disk.Fault = nil
 	r.open()
-	if last(r.model.now) != 3 {
-		t.Fatalf("recovered %s", describe(r.model.now))
+	if lastIndex(r.model.current) != 3 {
+		t.Fatalf("recovered %s", describe(r.model.current))
 	}
-	r.loseAll()
+	r.loseUnsynced()
 	r.open()
 }
 
@@ -208,21 +208,21 @@ func TestWhatOpenReturnsIsDurableAfterAFailedSync(t *testing.T) {
 func TestOpenMakesTheNameOfTheLastSegmentDurable(t *testing.T) {
 	r := newRig(t, 512)
 	r.open()
-	r.ok(r.append(raft.Write{Entries: batch(1, 2)}))
-	r.disk.Fault = func(op disk.Op) disk.Fault { return disk.Fault{Kind: nameFault(op.Kind)} }
+	r.must(r.append(raft.Write{Entries: batch(1, 2)}))
+	r.disk.Fault = func(op disk.Op) disk.Fault { return disk.Fault{Kind: syncDirFault(op.Kind)} }
 	if r.append(raft.Write{Entries: batch(3, 2)}) == nil {
 		t.Fatal("a new segment was not begun, or its directory was synced")
 	}
 	r.disk.Fault = nil
 	r.open()
-	r.ok(r.append(raft.Write{Entries: batch(3, 1)}))
-	r.ok(r.sync())
-	r.loseAll()
+	r.must(r.append(raft.Write{Entries: batch(3, 1)}))
+	r.must(r.sync())
+	r.loseUnsynced()
 	r.open()
 }
 
-// nameFault returns the fault that makes the sync of the directory fail.
-func nameFault(k disk.OpKind) disk.FaultKind {
+// syncDirFault returns the fault that makes the sync of the directory fail.
+func syncDirFault(k disk.OpKind) disk.FaultKind {
 	if k == disk.OpSyncDir {
 		return disk.FailedSync
 	}
@@ -262,12 +262,12 @@ func TestRandomHistoriesAgreeWithTheModel(t *testing.T) {
 
 // randomStep does one random thing to the log.
 func (r *rig) randomStep(rng *rand.Rand) error {
-	now := r.model.now
-	end, snap := last(now), now.Snapshot.Index
+	current := r.model.current
+	end, snap := lastIndex(current), current.Snapshot.Index
 	switch n := rng.IntN(20); {
 	case n < 8: // append, perhaps over the last few entries
 		from := max(end+1-raft.Index(rng.IntN(3)), snap+1)
-		es := entries(from, 1+rng.IntN(4), now.Hard.Term)
+		es := entries(from, 1+rng.IntN(4), current.Hard.Term)
 		for i := range es {
 			if rng.IntN(4) == 0 {
 				es[i].Data = bytes.Repeat([]byte{byte(rng.IntN(2))}, rng.IntN(1500))
@@ -278,7 +278,7 @@ func (r *rig) randomStep(rng *rand.Rand) error {
 		}
 		return r.append(raft.Write{Entries: es})
 	case n < 11:
-		return r.append(raft.Write{Hard: &raft.HardState{Cluster: 9, Term: now.Hard.Term + 1, Vote: "n1"}})
+		return r.append(raft.Write{Hard: &raft.HardState{Cluster: 9, Term: current.Hard.Term + 1, Vote: "n1"}})
 	case n < 16:
 		return r.sync()
 	case n < 17 && end > snap:
@@ -286,11 +286,11 @@ func (r *rig) randomStep(rng *rand.Rand) error {
 	case n < 18:
 		return r.wal.Compact(snap + 1)
 	case n < 19:
-		meta := raft.SnapshotMeta{Index: snap + 1 + raft.Index(rng.IntN(10)), Term: now.Hard.Term}
+		meta := raft.SnapshotMeta{Index: snap + 1 + raft.Index(rng.IntN(10)), Term: current.Hard.Term}
 		if err := r.receive(meta); err != nil {
 			return err
 		}
-		return r.append(raft.Write{Snapshot: &meta, Entries: entries(meta.Index+1, rng.IntN(3), now.Hard.Term)})
+		return r.append(raft.Write{Snapshot: &meta, Entries: entries(meta.Index+1, rng.IntN(3), current.Hard.Term)})
 	}
 	return nil
 }

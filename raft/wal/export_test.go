@@ -2,6 +2,6 @@ package wal
 
 // For tests outside of the package.
 var (
-	FixSums         = fixSums
-	FixSnapshotSums = fixSnapshotSums
+	FixChecksums         = fixChecksums
+	FixSnapshotChecksums = fixSnapshotChecksums
 )

@@ -16,7 +16,7 @@ import (
 func withVersion(b []byte, version uint32) []byte {
 	b = slices.Clone(b)
 	binary.BigEndian.PutUint32(b[4:], version)
-	wal.FixSums(b)
+	wal.FixChecksums(b)
 	return b
 }
 
@@ -29,15 +29,15 @@ func FuzzSegment(f *testing.F) {
 	r.open()
 	f.Add(r.files()[name], false)
 	hard := raft.HardState{Cluster: 9, Term: 4, Vote: "n1"}
-	r.ok(r.append(raft.Write{Hard: &hard, Entries: entries(1, 4, 4)}))
-	r.ok(r.sync())
+	r.must(r.append(raft.Write{Hard: &hard, Entries: entries(1, 4, 4)}))
+	r.must(r.sync())
 	f.Add(r.files()[name], true)
-	r.ok(r.append(raft.Write{Entries: entries(5, 1, 4)}))
+	r.must(r.append(raft.Write{Entries: entries(5, 1, 4)}))
 	f.Add(r.files()[name], true)
 	f.Fuzz(func(t *testing.T, b []byte, fix bool) {
 		b = slices.Clone(b)
 		if fix {
-			wal.FixSums(b)
+			wal.FixChecksums(b)
 		}
 		r := &rig{t: t, disk: diskOf(t, map[string][]byte{name: b}), size: 512}
 		w, stored, err := wal.Open(r.disk, wal.Options{SegmentSize: 512})
@@ -48,8 +48,8 @@ func FuzzSegment(f *testing.F) {
 		case err != nil:
 			t.Fatal(err)
 		}
-		r.wal, r.model.now = w, stored
-		r.goesOn()
+		r.wal, r.model.current = w, stored
+		r.checkAppendable()
 	})
 }
 
@@ -59,15 +59,15 @@ func FuzzSegment(f *testing.F) {
 func FuzzSnapshot(f *testing.F) {
 	r := newRig(f, 4096)
 	r.open()
-	r.ok(r.append(raft.Write{Entries: entries(1, 4, 4)}))
-	r.ok(r.save(2))
+	r.must(r.append(raft.Write{Entries: entries(1, 4, 4)}))
+	r.must(r.save(2))
 	files := r.files()
 	const name = "snap-00000000000000000002-0000000004.snap"
 	f.Add(files[name], false)
 	f.Fuzz(func(t *testing.T, b []byte, fix bool) {
 		b = slices.Clone(b)
 		if fix {
-			wal.FixSnapshotSums(b)
+			wal.FixSnapshotChecksums(b)
 		}
 		files := maps.Clone(files)
 		files[name] = b

@@ -11,7 +11,7 @@ import (
 
 // A segment's file is at most about twice as long as its records, so its middle
 // is never in the zeros.
-func TestTheMiddleOfASegmentIsData(t *testing.T) {
+func TestSegmentIsAtLeastHalfFull(t *testing.T) {
 	r := newRig(t, 100_000)
 	r.open()
 	growths := 0
@@ -22,10 +22,10 @@ func TestTheMiddleOfASegmentIsData(t *testing.T) {
 	}
 	for i := raft.Index(1); len(segments(r.files())) == 1; i++ {
 		e := raft.Entry{Index: i, Term: 1, Data: bytes.Repeat([]byte("x"), 1+int(i)*37%300)}
-		r.ok(r.append(raft.Write{Entries: []raft.Entry{e}}))
-		r.ok(r.sync())
+		r.must(r.append(raft.Write{Entries: []raft.Entry{e}}))
+		r.must(r.sync())
 		b := r.files()[segments(r.files())[0]]
-		if used := ends(b); len(b) > 1024 && used <= len(b)/2 || len(b) > 100_000 {
+		if used := usedLen(b); len(b) > 1024 && used <= len(b)/2 || len(b) > 100_000 {
 			t.Fatalf("%d of %d bytes are used", used, len(b))
 		}
 	}
@@ -42,11 +42,11 @@ func TestALargeRecordMakesItsSegmentLarger(t *testing.T) {
 	r := newRig(t, 8192)
 	r.open()
 	large := raft.Entry{Index: 1, Term: 1, Data: bytes.Repeat([]byte("x"), 20_000)}
-	r.ok(r.append(raft.Write{Entries: entries(1, 1, 1)}))
+	r.must(r.append(raft.Write{Entries: entries(1, 1, 1)}))
 	large.Index = 2
-	r.ok(r.append(raft.Write{Entries: []raft.Entry{large}}))
-	r.ok(r.append(raft.Write{Entries: entries(3, 1, 1)}))
-	r.ok(r.sync())
+	r.must(r.append(raft.Write{Entries: []raft.Entry{large}}))
+	r.must(r.append(raft.Write{Entries: entries(3, 1, 1)}))
+	r.must(r.sync())
 	var sizes []int
 	for _, name := range segments(r.files()) {
 		sizes = append(sizes, len(r.files()[name]))
@@ -55,7 +55,7 @@ func TestALargeRecordMakesItsSegmentLarger(t *testing.T) {
 	if want := []int{1024, 96 + 20_064 + 64, 1024}; !slices.Equal(sizes, want) {
 		t.Errorf("segments of %v bytes, want %v", sizes, want)
 	}
-	r.loseAll()
+	r.loseUnsynced()
 	r.open()
 	if n := len(r.wal.Repairs()); n > 0 {
 		t.Errorf("%d repairs", n)

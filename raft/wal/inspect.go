@@ -6,7 +6,7 @@ import "praetor/raft"
 // works on a read-only disk. The reader is that of the log's snapshot, or nil if
 // there is none; the caller must close it.
 func Inspect(d Disk) (raft.Stored, *SnapshotReader, error) {
-	l, err := list(d)
+	l, err := listFiles(d)
 	if err != nil || len(l.segments) == 0 {
 		return raft.Stored{}, nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"praetor/raft"
 )
 
-func TestChangesSurviveTheirEncoding(t *testing.T) {
+func TestChangeRoundTrip(t *testing.T) {
 	for _, c := range []change{
 		{},
 		{hard: &raft.HardState{Cluster: 1, Term: 1 << 63, Vote: "n1"}},
@@ -72,28 +72,28 @@ func TestIsTornAgreesWithASlowSearch(t *testing.T) {
 // The first bytes of a record are a torn record, never a damaged or a valid one.
 func TestEveryPrefixOfARecordIsTorn(t *testing.T) {
 	c := change{entries: []raft.Entry{{Index: 1, Term: 1, Data: bytes.Repeat([]byte("data"), 300)}}}
-	b, _ := finishRecord(c.append(append([]byte(nil), blankHeader[:]...)), kindWrite, place{seed: 1, prev: 2, offset: 96})
+	b, _ := finishRecord(c.append(append([]byte(nil), blankHeader[:]...)), kindWrite, location{seed: 1, prev: 2, offset: 96})
 	segment := make([]byte, 4096)
 	size := len(bytes.TrimRight(b, "\x00"))
 	for n := 1; n < size; n++ {
 		clear(segment)
 		copy(segment[96:], b[:n])
-		want := torn
+		want := recordTorn
 		if isZero(b[:n]) {
-			want = empty
+			want = recordEmpty
 		}
-		if f := parseRecord(segment, 1, 2, 96); f.verdict != want {
-			t.Fatalf("%d of %d bytes: verdict %d (%s)", n, size, f.verdict, f.reason)
+		if res := parseRecord(segment, 1, 2, 96); res.verdict != want {
+			t.Fatalf("%d of %d bytes: verdict %d (%s)", n, size, res.verdict, res.reason)
 		}
 	}
 	copy(segment[96:], b)
-	if f := parseRecord(segment, 1, 2, 96); f.verdict != whole || f.record.next != 96+int64(len(b)) {
-		t.Errorf("whole record: verdict %d (%s)", f.verdict, f.reason)
+	if res := parseRecord(segment, 1, 2, 96); res.verdict != recordValid || res.record.next != 96+int64(len(b)) {
+		t.Errorf("whole record: verdict %d (%s)", res.verdict, res.reason)
 	}
 }
 
-func TestARecordElsewhereIsDamage(t *testing.T) {
-	b, _ := finishRecord(change{}.append(append([]byte(nil), blankHeader[:]...)), kindWrite, place{seed: 1, prev: 2, offset: 96})
+func TestMisplacedRecordIsCorrupt(t *testing.T) {
+	b, _ := finishRecord(change{}.append(append([]byte(nil), blankHeader[:]...)), kindWrite, location{seed: 1, prev: 2, offset: 96})
 	segment := make([]byte, 512)
 	copy(segment[96:], b)
 	copy(segment[256:], b)
@@ -106,8 +106,8 @@ func TestARecordElsewhereIsDamage(t *testing.T) {
 		{"another segment", 9, 2, 96},
 		{"after another record", 1, 9, 96},
 	} {
-		if f := parseRecord(segment, c.seed, c.prev, c.offset); f.verdict != damaged {
-			t.Errorf("%s: verdict %d", c.name, f.verdict)
+		if res := parseRecord(segment, c.seed, c.prev, c.offset); res.verdict != recordCorrupt {
+			t.Errorf("%s: verdict %d", c.name, res.verdict)
 		}
 	}
 }
@@ -136,11 +136,11 @@ func TestAWriteThatIsTooLargeChangesNothing(t *testing.T) {
 }
 
 func TestNoChangeExceedsItsMaxSize(t *testing.T) {
-	max := raft.Entry{Index: math.MaxUint64 - 1, Term: math.MaxUint64, Kind: 255, Data: make([]byte, 1<<14)}
+	largest := raft.Entry{Index: math.MaxUint64 - 1, Term: math.MaxUint64, Kind: 255, Data: make([]byte, 1<<14)}
 	c := change{
 		hard:    &raft.HardState{Cluster: math.MaxUint64, Term: math.MaxUint64, Vote: raft.NodeID(make([]byte, maxName))},
 		snap:    &snapshotChange{snap: position{math.MaxUint64, math.MaxUint64}},
-		entries: []raft.Entry{max, max},
+		entries: []raft.Entry{largest, largest},
 	}
 	if n := len(c.append(nil)); n > c.maxSize() {
 		t.Errorf("encoded to %d bytes, more than the bound %d", n, c.maxSize())
@@ -152,34 +152,34 @@ func FuzzRecord(f *testing.F) {
 	f.Add(c.append(nil))
 	f.Add(base{next: 1}.append(nil))
 	f.Add(appendMeta(nil, raft.SnapshotMeta{Index: 1, Config: raft.Configuration{Voters: []raft.Peer{{ID: "a", Addr: "b"}}}}))
-	rec, _ := finishRecord(c.append(append([]byte(nil), blankHeader[:]...)), kindWrite, place{})
+	rec, _ := finishRecord(c.append(append([]byte(nil), blankHeader[:]...)), kindWrite, location{})
 	f.Add(rec)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if c, err := decodeChange(b); err == nil {
-			again, err := decodeChange(c.append(nil))
-			if err != nil || !reflect.DeepEqual(again, c) {
-				t.Fatalf("%+v comes back as %+v, %v", c, again, err)
+			decoded, err := decodeChange(c.append(nil))
+			if err != nil || !reflect.DeepEqual(decoded, c) {
+				t.Fatalf("%+v comes back as %+v, %v", c, decoded, err)
 			}
 		}
 		decodeBase(b)
 		decodeMeta(b)
 		decodeSegmentHeader(b)
 		for _, seed := range []checksum{0, 1} {
-			if r := parseRecord(b, seed, 0, 0); r.verdict == whole && r.record.next <= 0 {
+			if r := parseRecord(b, seed, 0, 0); r.verdict == recordValid && r.record.next <= 0 {
 				t.Fatalf("record ends at %d", r.record.next)
 			}
-			provenDurable(b, seed, 0)
+			findDurabilityProof(b, seed, 0)
 		}
 	})
 }
 
-// fixSums corrects the checksums of a segment's records and header, so that the
+// fixChecksums corrects the checksums of a segment's records and header, so that the
 // fuzzer gets past them.
-func fixSums(b []byte) {
+func fixChecksums(b []byte) {
 	if len(b) < headerSize {
 		return
 	}
-	seed := sumOf(0, b[:28])
+	seed := updateChecksum(0, b[:28])
 	binary.BigEndian.PutUint32(b[28:], uint32(seed))
 	prev := checksum(0)
 	for o := headerSize; o+headerSize < len(b); {
@@ -189,24 +189,24 @@ func fixSums(b []byte) {
 			return
 		}
 		binary.BigEndian.PutUint32(h[16:], uint32(prev))
-		binary.BigEndian.PutUint32(h[20:], uint32(sumOf(0, h[headerSize:headerSize+n])))
-		prev = sumOf(seed, h[:24])
+		binary.BigEndian.PutUint32(h[20:], uint32(updateChecksum(0, h[headerSize:headerSize+n])))
+		prev = updateChecksum(seed, h[:24])
 		binary.BigEndian.PutUint32(h[24:], uint32(prev))
 		o += headerSize + n + padding(n)
 	}
 }
 
-// fixSnapshotSums corrects the checksums of a snapshot's head and end.
-func fixSnapshotSums(b []byte) {
-	if len(b) < snapshotHead+sumSize+snapshotTrailer {
+// fixSnapshotChecksums corrects the checksums of a snapshot's head and end.
+func fixSnapshotChecksums(b []byte) {
+	if len(b) < snapshotHead+checksumSize+snapshotTrailer {
 		return
 	}
 	n := int(binary.BigEndian.Uint32(b[8:]))
-	end := b[len(b)-snapshotTrailer:]
-	if n < 0 || n > len(b)-snapshotHead-sumSize-snapshotTrailer {
+	trailer := b[len(b)-snapshotTrailer:]
+	if n < 0 || n > len(b)-snapshotHead-checksumSize-snapshotTrailer {
 		return
 	}
-	seed := sumOf(0, b[:snapshotHead+n])
+	seed := updateChecksum(0, b[:snapshotHead+n])
 	binary.BigEndian.PutUint32(b[snapshotHead+n:], uint32(seed))
-	binary.BigEndian.PutUint32(end[8:], uint32(sumOf(seed, end[:8])))
+	binary.BigEndian.PutUint32(trailer[8:], uint32(updateChecksum(seed, trailer[:8])))
 }

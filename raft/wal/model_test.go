@@ -23,20 +23,20 @@ func entries(from raft.Index, n int, term raft.Term) []raft.Entry {
 	return es
 }
 
-// body returns the body of a snapshot up to an index.
-func body(index raft.Index) string { return fmt.Sprintf("state as of %d", index) }
+// snapshotBody returns the body of a snapshot up to an index.
+func snapshotBody(index raft.Index) string { return fmt.Sprintf("state as of %d", index) }
 
 // model is a log in plain values. A WAL must return the same.
 type model struct {
-	now raft.Stored // with all entries since the log last started again
-	// may has the states that Open may find: the durable one, and those after
+	current raft.Stored // with all entries since the log last started again
+	// recoverable has the states that Open may find: the durable one, and those after
 	// each write since then.
-	may []raft.Stored
+	recoverable []raft.Stored
 }
 
 // write adds a raft.Write, which is not durable yet.
 func (m *model) write(w raft.Write) {
-	s := m.now
+	s := m.current
 	if w.Hard != nil {
 		s.Hard = *w.Hard
 	}
@@ -56,31 +56,31 @@ func (m *model) write(w raft.Write) {
 
 // snapshot adds a snapshot of the log's own entries.
 func (m *model) snapshot(meta raft.SnapshotMeta) {
-	s := m.now
+	s := m.current
 	s.Snapshot = meta
 	m.set(s)
 }
 
 func (m *model) set(s raft.Stored) {
-	m.now = s
-	m.may = append(m.may, s)
+	m.current = s
+	m.recoverable = append(m.recoverable, s)
 }
 
-// durable makes all writes so far durable.
-func (m *model) durable() { m.may = []raft.Stored{m.now} }
+// markDurable makes all writes so far durable.
+func (m *model) markDurable() { m.recoverable = []raft.Stored{m.current} }
 
-// last returns the index of the last entry.
-func last(s raft.Stored) raft.Index {
+// lastIndex returns the index of the last entry.
+func lastIndex(s raft.Stored) raft.Index {
 	if n := len(s.Entries); n > 0 {
 		return s.Entries[n-1].Index
 	}
 	return s.Snapshot.Index
 }
 
-// same reports whether got equals the state want. Entries that the snapshot
+// sameState reports whether got equals the state want. Entries that the snapshot
 // covers may be missing.
-func same(got, want raft.Stored) bool {
-	if got.Hard != want.Hard || !sameMeta(got.Snapshot, want.Snapshot) || last(got) != last(want) {
+func sameState(got, want raft.Stored) bool {
+	if got.Hard != want.Hard || !sameMeta(got.Snapshot, want.Snapshot) || lastIndex(got) != lastIndex(want) {
 		return false
 	}
 	missing := len(want.Entries) - len(got.Entries)
@@ -102,12 +102,12 @@ func sameMeta(a, b raft.SnapshotMeta) bool {
 // find returns which of the possible states Open has found, or fails.
 func (m *model) find(t testing.TB, got raft.Stored) raft.Stored {
 	t.Helper()
-	for _, s := range m.may {
-		if same(got, s) {
+	for _, s := range m.recoverable {
+		if sameState(got, s) {
 			return s
 		}
 	}
-	t.Fatalf("recovered\n%s\nwhich is none of\n%s", describe(got), describeAll(m.may))
+	t.Fatalf("recovered\n%s\nwhich is none of\n%s", describe(got), describeAll(m.recoverable))
 	panic("not reached")
 }
 
@@ -146,12 +146,12 @@ type rig struct {
 
 func newRig(t testing.TB, segmentSize int64) *rig {
 	r := &rig{t: t, disk: disk.New(), size: segmentSize}
-	r.model.durable()
+	r.model.markDurable()
 	return r
 }
 
-// ok fails the test on an error.
-func (r *rig) ok(err error) {
+// must fails the test on an error.
+func (r *rig) must(err error) {
 	r.t.Helper()
 	if err != nil {
 		r.t.Fatal(err)
@@ -166,17 +166,17 @@ func openWAL(d wal.Disk, segmentSize int64) (*wal.WAL, raft.Stored, error) {
 func (r *rig) open() {
 	r.t.Helper()
 	w, stored, err := openWAL(r.disk, r.size)
-	r.ok(err)
+	r.must(err)
 	r.wal = w
-	r.model.now = r.model.find(r.t, stored)
-	r.model.durable()
+	r.model.current = r.model.find(r.t, stored)
+	r.model.markDurable()
 	r.checkSnapshot()
 }
 
 // checkSnapshot reads the snapshot.
 func (r *rig) checkSnapshot() {
 	r.t.Helper()
-	want := r.model.now.Snapshot
+	want := r.model.current.Snapshot
 	if want.Index == 0 {
 		if _, _, err := r.wal.OpenSnapshot(); err != wal.ErrNoSnapshot {
 			r.t.Fatalf("got %v, want ErrNoSnapshot", err)
@@ -184,11 +184,11 @@ func (r *rig) checkSnapshot() {
 		return
 	}
 	meta, f, err := r.wal.OpenSnapshot()
-	r.ok(err)
+	r.must(err)
 	defer f.Close()
 	b, err := io.ReadAll(f)
-	r.ok(err)
-	if !sameMeta(meta, want) || string(b) != body(want.Index) {
+	r.must(err)
+	if !sameMeta(meta, want) || string(b) != snapshotBody(want.Index) {
 		r.t.Fatalf("snapshot %+v holds %q, want %+v", meta, b, want)
 	}
 }
@@ -204,7 +204,7 @@ func (r *rig) append(w raft.Write) error {
 func (r *rig) sync() error {
 	err := r.wal.Sync()
 	if err == nil {
-		r.model.durable()
+		r.model.markDurable()
 	}
 	return err
 }
@@ -213,9 +213,9 @@ func (r *rig) sync() error {
 func (r *rig) save(index raft.Index) error {
 	meta := r.meta(index)
 	r.model.snapshot(meta)
-	err := r.wal.SaveSnapshot(meta, strings.NewReader(body(index)))
+	err := r.wal.SaveSnapshot(meta, strings.NewReader(snapshotBody(index)))
 	if err == nil {
-		r.model.durable()
+		r.model.markDurable()
 	}
 	return err
 }
@@ -223,7 +223,7 @@ func (r *rig) save(index raft.Index) error {
 // meta returns the meta data of a snapshot of the log's own entries.
 func (r *rig) meta(index raft.Index) raft.SnapshotMeta {
 	meta := raft.SnapshotMeta{Index: index, Config: raft.Configuration{Voters: []raft.Peer{{ID: "n1", Addr: "10.0.0.1:8300"}}}}
-	for _, e := range r.model.now.Entries {
+	for _, e := range r.model.current.Entries {
 		if e.Index == index {
 			meta.Term = e.Term
 		}
@@ -237,20 +237,20 @@ func (r *rig) receive(meta raft.SnapshotMeta) error {
 	if err != nil {
 		return err
 	}
-	io.WriteString(s, body(meta.Index)) // an error sticks
+	io.WriteString(s, snapshotBody(meta.Index)) // an error sticks
 	return s.Commit()
 }
 
 // files returns the content of all files.
 func (r *rig) files() map[string][]byte {
 	names, err := r.disk.List()
-	r.ok(err)
+	r.must(err)
 	out := make(map[string][]byte)
 	for _, name := range names {
 		f, err := r.disk.Open(name)
-		r.ok(err)
+		r.must(err)
 		size, err := f.Size()
-		r.ok(err)
+		r.must(err)
 		b := make([]byte, size)
 		f.ReadAt(b, 0)
 		f.Close()
@@ -282,8 +282,8 @@ func diskOf(t testing.TB, files map[string][]byte) *disk.Disk {
 	return d
 }
 
-// loseAll cuts the power. Everything that was not synced is lost.
-func (r *rig) loseAll() {
+// loseUnsynced cuts the power. Everything that was not synced is lost.
+func (r *rig) loseUnsynced() {
 	for d := range r.disk.CrashStates() {
 		r.disk = d
 		return

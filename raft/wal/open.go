@@ -21,7 +21,7 @@ func Open(d Disk, o Options) (*WAL, raft.Stored, error) {
 		o.SegmentSize = defaultSegmentSize
 	}
 	o.SegmentSize = min(o.SegmentSize, maxSegmentSize)
-	l, err := list(d)
+	l, err := listFiles(d)
 	if err != nil {
 		return nil, raft.Stored{}, err
 	}
@@ -66,20 +66,20 @@ func (w *WAL) openExisting(l listing) (*WAL, raft.Stored, error) {
 
 // repair makes durable what was read, removes what a crash has left, and
 // prepares the log for the next append.
-func (w *WAL) repair(r *replay, e end, meta raft.SnapshotMeta, temps []string) error {
+func (w *WAL) repair(r *replay, e logEnd, meta raft.SnapshotMeta, temps []string) error {
 	last := r.segments[len(r.segments)-1]
 	f, err := w.disk.Open(last.name)
 	if err != nil {
 		return fmt.Errorf("wal: open the log: %w", err)
 	}
 	w.state, w.segments, w.repairs = r.state, r.segments, r.repairs
-	w.tail = tail{file: f, name: last.name, seq: last.header.seq, size: last.header.size, at: e.at}
-	err = inOrder(
-		w.syncNames,
-		func() error { return w.rewrite(e.unproven) },
+	w.tail = tail{file: f, name: last.name, seq: last.header.seq, size: last.header.size, loc: e.loc}
+	err = runSteps(
+		w.syncDir,
+		func() error { return w.rewriteTail(e.unproven) },
 		func() error { return w.removeTemps(temps) },
 		func() error {
-			if e.cut {
+			if e.needsNewSegment {
 				return w.roll()
 			}
 			return nil
@@ -98,29 +98,29 @@ func (w *WAL) repair(r *replay, e end, meta raft.SnapshotMeta, temps []string) e
 	return err
 }
 
-// syncNames makes the names of all files durable.
-func (w *WAL) syncNames() error {
+// syncDir makes the names of all files durable.
+func (w *WAL) syncDir() error {
 	if err := w.disk.SyncDir(); err != nil {
 		return fmt.Errorf("wal: make the directory durable: %w", err)
 	}
 	return nil
 }
 
-// rewrite writes the bytes before the end of the log again, and syncs them. A
+// rewriteTail writes the bytes before the end of the log again, and syncs them. A
 // sync alone is not enough: after a failed fsync, the system may believe that
 // the bytes are on the disk when they are not.
-func (w *WAL) rewrite(unproven []byte) error {
+func (w *WAL) rewriteTail(unproven []byte) error {
 	t := &w.tail
 	if len(unproven) > 0 {
 		rewritesEnd.Hit()
-		if _, err := t.file.WriteAt(unproven, t.at.durable); err != nil {
+		if _, err := t.file.WriteAt(unproven, t.loc.durable); err != nil {
 			return fmt.Errorf("wal: make the log's end durable: %w", err)
 		}
 	}
 	if err := t.file.Sync(); err != nil {
 		return fmt.Errorf("wal: make the log's end durable: %w", err)
 	}
-	t.at.durable = t.at.offset
+	t.loc.durable = t.loc.offset
 	return nil
 }
 

@@ -124,11 +124,11 @@ func (f osFile) Size() (int64, error) {
 
 // Preallocate makes the file at least size bytes long.
 func (f osFile) Preallocate(size int64) error {
-	have, err := f.Size()
-	if err != nil || have >= size {
+	current, err := f.Size()
+	if err != nil || current >= size {
 		return err
 	}
-	return allocate(f.File, have, size-have)
+	return allocate(f.File, current, size-current)
 }
 
 // Sync makes the file's bytes and its size durable.

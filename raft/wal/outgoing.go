@@ -12,8 +12,8 @@ import (
 // open, so that it can be read after a newer snapshot has replaced it. Use
 // Outgoing in the goroutine of the WAL.
 type Outgoing struct {
-	log  *WAL
-	open map[raft.NodeID]*transfer
+	log       *WAL
+	transfers map[raft.NodeID]*transfer
 }
 
 // transfer is a snapshot that is being sent to one follower.
@@ -25,34 +25,34 @@ type transfer struct {
 
 // NewOutgoing returns an Outgoing for the snapshots of w.
 func NewOutgoing(w *WAL) *Outgoing {
-	return &Outgoing{log: w, open: map[raft.NodeID]*transfer{}}
+	return &Outgoing{log: w, transfers: map[raft.NodeID]*transfer{}}
 }
 
 // Read returns a part of a snapshot, and whether it is the last part. It fails
 // if a newer snapshot has replaced this one before the transfer began, or after
 // Rest has ended the transfer.
 func (o *Outgoing) Read(r raft.SnapshotRead) (b []byte, last bool, err error) {
-	s := o.open[r.To]
+	s := o.transfers[r.To]
 	if s == nil || s.index != r.Meta.Index {
-		if s, err = o.begin(r); err != nil {
+		if s, err = o.startTransfer(r); err != nil {
 			return nil, false, err
 		}
 	}
-	left := uint64(s.src.Size()) - min(r.Offset, uint64(s.src.Size()))
-	if left == 0 {
+	remaining := uint64(s.src.Size()) - min(r.Offset, uint64(s.src.Size()))
+	if remaining == 0 {
 		return nil, false, fmt.Errorf("wal: read snapshot %d: it ends before %d", r.Meta.Index, r.Offset)
 	}
-	b = make([]byte, min(uint64(r.Max), left))
+	b = make([]byte, min(uint64(r.Max), remaining))
 	if _, err := s.src.ReadAt(b, int64(r.Offset)); err != nil && err != io.EOF {
 		return nil, false, err
 	}
-	last = uint64(len(b)) == left
+	last = uint64(len(b)) == remaining
 	s.idle = last
 	return b, last, nil
 }
 
-func (o *Outgoing) begin(r raft.SnapshotRead) (*transfer, error) {
-	o.end(r.To)
+func (o *Outgoing) startTransfer(r raft.SnapshotRead) (*transfer, error) {
+	o.closeTransfer(r.To)
 	meta, src, err := o.log.OpenSnapshot()
 	if err != nil {
 		return nil, err
@@ -62,14 +62,14 @@ func (o *Outgoing) begin(r raft.SnapshotRead) (*transfer, error) {
 		return nil, fmt.Errorf("wal: snapshot %d is not the newest any more, which is %d", r.Meta.Index, meta.Index)
 	}
 	s := &transfer{index: meta.Index, src: src}
-	o.open[r.To] = s
+	o.transfers[r.To] = s
 	return s, nil
 }
 
-func (o *Outgoing) end(to raft.NodeID) {
-	if s := o.open[to]; s != nil {
+func (o *Outgoing) closeTransfer(to raft.NodeID) {
+	if s := o.transfers[to]; s != nil {
 		s.src.Close()
-		delete(o.open, to)
+		delete(o.transfers, to)
 	}
 }
 
@@ -78,9 +78,9 @@ func (o *Outgoing) end(to raft.NodeID) {
 // new snapshot, because an open file takes space on the disk even after it was
 // removed.
 func (o *Outgoing) Rest() {
-	for to, s := range o.open {
+	for to, s := range o.transfers {
 		if s.idle {
-			o.end(to)
+			o.closeTransfer(to)
 			continue
 		}
 		s.idle = true

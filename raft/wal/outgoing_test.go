@@ -10,15 +10,15 @@ import (
 // A follower gets one snapshot to its end, even if a newer one has replaced it
 // and its file was removed. When the transfer does not move any more, the file is
 // closed.
-func TestASnapshotIsSentToItsEnd(t *testing.T) {
+func TestTransferOutlivesReplacedSnapshot(t *testing.T) {
 	r := newRig(t, 1<<20)
 	r.open()
-	r.ok(r.append(raft.Write{Hard: &raft.HardState{Cluster: 1, Term: 1}, Entries: entries(1, 9, 1)}))
-	r.ok(r.sync())
+	r.must(r.append(raft.Write{Hard: &raft.HardState{Cluster: 1, Term: 1}, Entries: entries(1, 9, 1)}))
+	r.must(r.sync())
 	out := wal.NewOutgoing(r.wal)
 	save := func(index raft.Index) {
 		t.Helper()
-		r.ok(r.save(index))
+		r.must(r.save(index))
 		out.Rest()
 	}
 	read := func(to raft.NodeID, offset uint64) (string, bool, error) {
@@ -26,7 +26,7 @@ func TestASnapshotIsSentToItsEnd(t *testing.T) {
 		return string(b), last, err
 	}
 	save(3)
-	if b, last, err := read("n2", 0); b != body(3)[:8] || last || err != nil {
+	if b, last, err := read("n2", 0); b != snapshotBody(3)[:8] || last || err != nil {
 		t.Fatalf("read %q, %v, %v", b, last, err)
 	}
 	save(5)
@@ -35,7 +35,7 @@ func TestASnapshotIsSentToItsEnd(t *testing.T) {
 	}
 	save(6)       // and the file of 3 is removed
 	for range 2 { // the part may be lost on its way
-		if b, last, err := read("n2", 8); b != body(3)[8:] || !last || err != nil {
+		if b, last, err := read("n2", 8); b != snapshotBody(3)[8:] || !last || err != nil {
 			t.Errorf("with newer ones there: read %q, %v, %v", b, last, err)
 		}
 	}

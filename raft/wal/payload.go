@@ -163,8 +163,8 @@ func appendMeta(dst []byte, m raft.SnapshotMeta) []byte {
 // decodeMeta is the inverse of appendMeta.
 func decodeMeta(p []byte) (raft.SnapshotMeta, error) {
 	r := wire.NewReader(p)
-	at := readPosition(r)
-	m := raft.SnapshotMeta{Index: at.Index, Term: at.Term}
+	pos := readPosition(r)
+	m := raft.SnapshotMeta{Index: pos.Index, Term: pos.Term}
 	for _, peers := range []*[]raft.Peer{&m.Config.Voters, &m.Config.Learners, &m.Config.Outgoing} {
 		for range r.Count(2) {
 			*peers = append(*peers, raft.Peer{ID: raft.NodeID(r.String(maxName)), Addr: r.String(maxName)})

@@ -20,8 +20,8 @@ type checksum uint32
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// sumOf continues the checksum seed over b.
-func sumOf(seed checksum, b []byte) checksum {
+// updateChecksum continues the checksum seed over b.
+func updateChecksum(seed checksum, b []byte) checksum {
 	return checksum(crc32.Update(uint32(seed), castagnoli, b))
 }
 
@@ -34,8 +34,8 @@ const (
 	kindSeal                  // no payload: the log continues in the next segment
 )
 
-// place says where a record is in the log.
-type place struct {
+// location says where a record is in the log.
+type location struct {
 	seed    checksum // of the segment
 	prev    checksum // of the record before it
 	offset  int64    // in the segment
@@ -48,22 +48,22 @@ var blankHeader [headerSize]byte
 // finishRecord makes a record of b, which is a blank header and a payload: it
 // adds the end mark and the padding, and fills in the header. It returns the
 // record and its checksum.
-func finishRecord(b []byte, k kind, at place) ([]byte, checksum) {
+func finishRecord(b []byte, k kind, loc location) ([]byte, checksum) {
 	b = append(b, endMark)
 	length := len(b) - headerSize
 	b = append(b, blankHeader[:padding(len(b))]...)
 	h := b[:headerSize]
 	binary.BigEndian.PutUint32(h[0:], uint32(length))
 	binary.BigEndian.PutUint32(h[4:], uint32(k))
-	binary.BigEndian.PutUint32(h[8:], uint32(at.offset))
-	binary.BigEndian.PutUint32(h[12:], uint32(at.durable))
-	binary.BigEndian.PutUint32(h[16:], uint32(at.prev))
-	binary.BigEndian.PutUint32(h[20:], uint32(sumOf(0, b[headerSize:headerSize+length])))
-	sum := sumOf(at.seed, h[:24])
-	binary.BigEndian.PutUint32(h[24:], uint32(sum))
+	binary.BigEndian.PutUint32(h[8:], uint32(loc.offset))
+	binary.BigEndian.PutUint32(h[12:], uint32(loc.durable))
+	binary.BigEndian.PutUint32(h[16:], uint32(loc.prev))
+	binary.BigEndian.PutUint32(h[20:], uint32(updateChecksum(0, b[headerSize:headerSize+length])))
+	crc := updateChecksum(loc.seed, h[:24])
+	binary.BigEndian.PutUint32(h[24:], uint32(crc))
 	copy(h[28:], "rec")
 	h[31] = endMark
-	return b, sum
+	return b, crc
 }
 
 // recordSize returns the size of a record with a payload of n bytes.
@@ -79,32 +79,32 @@ func padding(n int) int { return -n & (align - 1) }
 type verdict uint8
 
 const (
-	whole   verdict = iota // a valid record
-	empty                  // zeros: nothing was written
-	torn                   // an unfinished write, as a crash can leave it
-	foreign                // something that this log has never written there
-	damaged                // a record that was complete and has changed
+	recordValid   verdict = iota // a valid record
+	recordEmpty                  // zeros: nothing was written
+	recordTorn                   // an unfinished write, as a crash can leave it
+	recordForeign                // something that this log has never written there
+	recordCorrupt                // a record that was complete and has changed
 )
 
 // record is a record that was read.
 type record struct {
 	kind    kind
-	at      place
-	sum     checksum
+	loc     location
+	crc     checksum
 	payload []byte // without the end mark; shares memory with the segment
 	end     int64  // offset after the end mark, where the padding begins
 	next    int64  // offset after the padding
 }
 
-// dirty reports whether the record's padding, as far as the file has it, is not
+// hasDirtyPadding reports whether the record's padding, as far as the file has it, is not
 // zero.
-func (rec record) dirty(seg []byte) bool {
+func (rec record) hasDirtyPadding(seg []byte) bool {
 	n := int64(len(seg))
 	return !isZero(seg[min(rec.end, n):min(rec.next, n)])
 }
 
-// finding is a verdict with its reason, and the record if the verdict is whole.
-type finding struct {
+// parseResult is a verdict with its reason, and the record if the verdict is whole.
+type parseResult struct {
 	verdict
 	reason string
 	record record
@@ -112,72 +112,72 @@ type finding struct {
 
 // header is a record's header, decoded.
 type header struct {
-	length             int64
-	kind               uint32
-	offset, durable    int64
-	prev, payload, sum checksum
+	length                int64
+	kind                  uint32
+	offset, durable       int64
+	prev, payloadCRC, crc checksum
 }
 
 // parseHeader reads and judges the header at the offset. prev is the checksum
 // of the previous record. Bytes after the end of seg count as zeros, because
 // they were never written.
-func parseHeader(seg []byte, seed, prev checksum, offset int64) (header, finding) {
+func parseHeader(seg []byte, seed, prev checksum, offset int64) (header, parseResult) {
 	var b [headerSize]byte
 	copy(b[:], seg[min(offset, int64(len(seg))):])
 	switch {
 	case b == blankHeader:
-		return header{}, finding{verdict: empty}
+		return header{}, parseResult{verdict: recordEmpty}
 	case b[31] == 0: // a torn write lacks the end mark
-		return header{}, finding{verdict: torn, reason: "header of a record is not finished"}
+		return header{}, parseResult{verdict: recordTorn, reason: "header of a record is not finished"}
 	}
 	field := func(i int) uint32 { return binary.BigEndian.Uint32(b[i:]) }
 	h := header{
 		length: int64(field(0)), kind: field(4),
 		offset: int64(field(8)), durable: int64(field(12)),
-		prev: checksum(field(16)), payload: checksum(field(20)), sum: checksum(field(24)),
+		prev: checksum(field(16)), payloadCRC: checksum(field(20)), crc: checksum(field(24)),
 	}
-	valid := b[31] == endMark && string(b[28:31]) == "rec" && h.sum == sumOf(seed, b[:24])
+	valid := b[31] == endMark && string(b[28:31]) == "rec" && h.crc == updateChecksum(seed, b[:24])
 	switch {
 	case !valid && h.offset != offset && h.prev != prev:
-		return header{}, finding{verdict: foreign, reason: "it never was a record of this log"}
+		return header{}, parseResult{verdict: recordForeign, reason: "it never was a record of this log"}
 	case !valid:
-		return header{}, finding{verdict: damaged, reason: "checksum of a record's header is wrong"}
+		return header{}, parseResult{verdict: recordCorrupt, reason: "checksum of a record's header is wrong"}
 	case h.offset != offset:
-		return header{}, finding{verdict: damaged, reason: "record belongs to another place"}
+		return header{}, parseResult{verdict: recordCorrupt, reason: "record belongs to another place"}
 	case h.durable > offset:
-		return header{}, finding{verdict: damaged, reason: "record says that more is durable than was written"}
+		return header{}, parseResult{verdict: recordCorrupt, reason: "record says that more is durable than was written"}
 	case h.length < 1 || h.length > maxPayload:
-		return header{}, finding{verdict: damaged, reason: "length of a record is out of bounds"}
+		return header{}, parseResult{verdict: recordCorrupt, reason: "length of a record is out of bounds"}
 	}
-	return h, finding{verdict: whole}
+	return h, parseResult{verdict: recordValid}
 }
 
 // parseRecord reads and judges the record at the offset. prev is the checksum
 // of the previous record.
-func parseRecord(seg []byte, seed, prev checksum, offset int64) finding {
-	h, f := parseHeader(seg, seed, prev, offset)
-	if f.verdict != whole {
-		return f
+func parseRecord(seg []byte, seed, prev checksum, offset int64) parseResult {
+	h, res := parseHeader(seg, seed, prev, offset)
+	if res.verdict != recordValid {
+		return res
 	}
 	start := offset + headerSize
 	end := start + h.length
 	payload := seg[min(start, int64(len(seg))):min(end, int64(len(seg)))]
 	switch {
 	case int64(len(payload)) < h.length:
-		return finding{verdict: torn, reason: "record is cut short by the end of the file"}
-	case sumOf(0, payload) != h.payload && isTorn(payload, start):
-		return finding{verdict: torn, reason: "payload of a record is not finished"}
-	case sumOf(0, payload) != h.payload:
-		return finding{verdict: damaged, reason: "checksum of a record's payload is wrong"}
+		return parseResult{verdict: recordTorn, reason: "record is cut short by the end of the file"}
+	case updateChecksum(0, payload) != h.payloadCRC && isTorn(payload, start):
+		return parseResult{verdict: recordTorn, reason: "payload of a record is not finished"}
+	case updateChecksum(0, payload) != h.payloadCRC:
+		return parseResult{verdict: recordCorrupt, reason: "checksum of a record's payload is wrong"}
 	case payload[h.length-1] != endMark:
-		return finding{verdict: damaged, reason: "record lacks its end mark"}
+		return parseResult{verdict: recordCorrupt, reason: "record lacks its end mark"}
 	case h.prev != prev:
-		return finding{verdict: damaged, reason: "record does not follow the one before it"}
+		return parseResult{verdict: recordCorrupt, reason: "record does not follow the one before it"}
 	}
-	return finding{verdict: whole, record: record{
+	return parseResult{verdict: recordValid, record: record{
 		kind:    kind(min(h.kind, 255)),
-		at:      place{seed: seed, prev: prev, offset: offset, durable: h.durable},
-		sum:     h.sum,
+		loc:     location{seed: seed, prev: prev, offset: offset, durable: h.durable},
+		crc:     h.crc,
 		payload: payload[:h.length-1],
 		end:     end,
 		next:    end + int64(padding(int(h.length))),
@@ -213,17 +213,17 @@ func isZero(b []byte) bool {
 	return bytes.Equal(b, zeros[:len(b)])
 }
 
-// provenDurable searches the segment after the offset for a record that was
+// findDurabilityProof searches the segment after the offset for a record that was
 // written when the segment was already durable beyond the offset, and returns
 // where that record is. Such a record proves that something was durable at the
 // offset. Its header is enough, because the checksum binds the header to its
 // place.
-func provenDurable(seg []byte, seed checksum, offset int64) (int64, bool) {
+func findDurabilityProof(seg []byte, seed checksum, offset int64) (int64, bool) {
 	for o := offset + align; o+headerSize <= int64(len(seg)); o += align {
 		if seg[o+headerSize-1] != endMark {
 			continue
 		}
-		if h, f := parseHeader(seg, seed, 0, o); f.verdict == whole && h.durable > offset {
+		if h, res := parseHeader(seg, seed, 0, o); res.verdict == recordValid && h.durable > offset {
 			return o, true
 		}
 	}

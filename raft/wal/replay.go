@@ -21,17 +21,17 @@ type replay struct {
 
 // segment is one file of the log.
 type segment struct {
-	name   string
-	header segmentHeader
-	seed   checksum
-	top    raft.Index // highest index of its entries
+	name     string
+	header   segmentHeader
+	seed     checksum
+	maxIndex raft.Index // highest index of its entries
 }
 
-// end says where the log ends in the last segment.
-type end struct {
-	at       place  // of the next record
-	cut      bool   // the rest of the file is not part of the log
-	unproven []byte // bytes before the end that may be only in the system's memory
+// logEnd says where the log ends in the last segment.
+type logEnd struct {
+	loc             location // of the next record
+	needsNewSegment bool     // the rest of the file is not part of the log
+	unproven        []byte   // bytes before the end that may be only in the system's memory
 }
 
 // corrupt returns the error for damage.
@@ -74,13 +74,13 @@ func (r *replay) readHeaders(names []string) error {
 
 // readSegments reads the records of all segments, and returns the end of the
 // log.
-func (r *replay) readSegments() (end, error) {
-	var e end
+func (r *replay) readSegments() (logEnd, error) {
+	var e logEnd
 	for i := range r.segments {
 		s := &r.segments[i]
 		data, err := readFile(r.disk, s.name, maxSegmentSize+maxPayload+2*headerSize)
 		if err != nil {
-			return end{}, err
+			return logEnd{}, err
 		}
 		if i+1 < len(r.segments) {
 			err = r.readSealed(s, data, r.segments[i+1])
@@ -88,7 +88,7 @@ func (r *replay) readSegments() (end, error) {
 			e, err = r.readLast(s, data)
 		}
 		if err != nil {
-			return end{}, err
+			return logEnd{}, err
 		}
 	}
 	return e, nil
@@ -100,77 +100,77 @@ func (r *replay) readSealed(s *segment, data []byte, next segment) error {
 	if int64(len(data)) < next.header.prevEnd {
 		return corrupt(s.name, int64(len(data)), "file is cut short: %s says that it goes on to offset %d", next.name, next.header.prevEnd)
 	}
-	at := place{seed: s.seed, offset: headerSize}
-	for at.offset < next.header.prevEnd {
-		f := parseRecord(data, at.seed, at.prev, at.offset)
-		switch f.verdict {
-		case empty:
-			return corrupt(s.name, at.offset, "records are missing here: %s says that it goes on to offset %d", next.name, next.header.prevEnd)
-		case torn, foreign, damaged:
-			return corrupt(s.name, at.offset, "%s", f.reason)
+	loc := location{seed: s.seed, offset: headerSize}
+	for loc.offset < next.header.prevEnd {
+		res := parseRecord(data, loc.seed, loc.prev, loc.offset)
+		switch res.verdict {
+		case recordEmpty:
+			return corrupt(s.name, loc.offset, "records are missing here: %s says that it goes on to offset %d", next.name, next.header.prevEnd)
+		case recordTorn, recordForeign, recordCorrupt:
+			return corrupt(s.name, loc.offset, "%s", res.reason)
 		}
-		if f.record.dirty(data) {
-			return corruptPadding(s, f.record)
+		if res.record.hasDirtyPadding(data) {
+			return corruptPadding(s, res.record)
 		}
-		if err := r.apply(s, f.record); err != nil {
+		if err := r.apply(s, res.record); err != nil {
 			return err
 		}
-		at = f.record.following()
+		loc = res.record.nextLocation()
 	}
-	if at.offset != next.header.prevEnd || at.prev != next.header.prevSum {
-		return corrupt(next.name, 0, "it does not follow %s, which ends at offset %d", s.name, at.offset)
+	if loc.offset != next.header.prevEnd || loc.prev != next.header.prevCRC {
+		return corrupt(next.name, 0, "it does not follow %s, which ends at offset %d", s.name, loc.offset)
 	}
 	return nil
 }
 
 // readLast reads the last segment. After its last record there may be
 // unfinished writes or garbage; judge decides about them.
-func (r *replay) readLast(s *segment, data []byte) (end, error) {
-	last := record{at: place{seed: s.seed}, end: headerSize, next: headerSize} // the segment's header
+func (r *replay) readLast(s *segment, data []byte) (logEnd, error) {
+	last := record{loc: location{seed: s.seed}, end: headerSize, next: headerSize} // the segment's header
 	for {
-		at := last.following()
-		f := parseRecord(data, at.seed, at.prev, at.offset)
-		if f.verdict != whole {
-			return r.judge(s, data, last, f)
+		loc := last.nextLocation()
+		res := parseRecord(data, loc.seed, loc.prev, loc.offset)
+		if res.verdict != recordValid {
+			return r.checkTail(s, data, last, res)
 		}
-		if last.dirty(data) {
-			return end{}, corruptPadding(s, last)
+		if last.hasDirtyPadding(data) {
+			return logEnd{}, corruptPadding(s, last)
 		}
-		if f.record.kind == kindSeal {
-			return end{}, corrupt(s.name, at.offset, "the log goes on in segment %d, which is missing", s.header.seq+1)
+		if res.record.kind == kindSeal {
+			return logEnd{}, corrupt(s.name, loc.offset, "the log goes on in segment %d, which is missing", s.header.seq+1)
 		}
-		if err := r.apply(s, f.record); err != nil {
-			return end{}, err
+		if err := r.apply(s, res.record); err != nil {
+			return logEnd{}, err
 		}
-		last = f.record
+		last = res.record
 	}
 }
 
 // corruptPadding returns the error for a record whose padding is not zero.
 func corruptPadding(s *segment, rec record) error {
-	return corrupt(s.name, rec.at.offset, "bytes between this record and the next, at offset %d, are not zero", rec.next)
+	return corrupt(s.name, rec.loc.offset, "bytes between this record and the next, at offset %d, are not zero", rec.next)
 }
 
-// following returns the place after the record. What was durable when the
+// nextLocation returns the place after the record. What was durable when the
 // record was written still is.
-func (rec record) following() place {
-	return place{seed: rec.at.seed, prev: rec.sum, offset: rec.next, durable: rec.at.durable}
+func (rec record) nextLocation() location {
+	return location{seed: rec.loc.seed, prev: rec.crc, offset: rec.next, durable: rec.loc.durable}
 }
 
-// judge decides what follows the last record of the last segment: the end of
+// checkTail decides what follows the last record of the last segment: the end of
 // the log, something to cut off, or damage. The package comment has the rules.
-func (r *replay) judge(s *segment, data []byte, last record, f finding) (end, error) {
-	at := last.following()
-	if f.verdict == damaged {
-		return end{}, corrupt(s.name, at.offset, "%s", f.reason)
+func (r *replay) checkTail(s *segment, data []byte, last record, res parseResult) (logEnd, error) {
+	loc := last.nextLocation()
+	if res.verdict == recordCorrupt {
+		return logEnd{}, corrupt(s.name, loc.offset, "%s", res.reason)
 	}
-	if at.offset == headerSize {
-		return end{}, corrupt(s.name, at.offset, "the first record of the segment is missing")
+	if loc.offset == headerSize {
+		return logEnd{}, corrupt(s.name, loc.offset, "the first record of the segment is missing")
 	}
-	if proof, ok := provenDurable(data, at.seed, at.offset); ok {
-		return end{}, corrupt(s.name, at.offset, "a record was lost here: the one at offset %d was written after it was durable", proof)
+	if proof, ok := findDurabilityProof(data, loc.seed, loc.offset); ok {
+		return logEnd{}, corrupt(s.name, loc.offset, "a record was lost here: the one at offset %d was written after it was durable", proof)
 	}
-	return r.endAfter(s, data, last, f), nil
+	return r.endAfter(s, data, last, res), nil
 }
 
 // endAfter ends the log after the last record. If anything but zeros follows,
@@ -178,30 +178,30 @@ func (r *replay) judge(s *segment, data []byte, last record, f finding) (end, er
 // new segment. Then this segment must be valid as a sealed one, so the padding
 // of the last record is rewritten with zeros, together with the other unproven
 // bytes.
-func (r *replay) endAfter(s *segment, data []byte, last record, f finding) end {
-	at, size, dirty := last.following(), int64(len(data)), last.dirty(data)
-	if size < at.offset {
-		data = append(data, make([]byte, at.offset-size)...)
+func (r *replay) endAfter(s *segment, data []byte, last record, res parseResult) logEnd {
+	loc, size, dirty := last.nextLocation(), int64(len(data)), last.hasDirtyPadding(data)
+	if size < loc.offset {
+		data = append(data, make([]byte, loc.offset-size)...)
 	}
 	clear(data[last.end:last.next])
-	e := end{at: at, unproven: data[at.durable:at.offset]}
-	switch room := roomFor(max(size, at.offset), s.header.size); {
+	e := logEnd{loc: loc, unproven: data[loc.durable:loc.offset]}
+	switch wantSize := fileSizeFor(max(size, loc.offset), s.header.size); {
 	case dirty:
-		e.cut = true
+		e.needsNewSegment = true
 		r.noteRepair(s.name, last.end, "cut off garbage (it begins where the last record ends)")
-	case f.verdict == foreign:
-		e.cut = true
-		cutsGarbage.Hit()
-		r.noteRepair(s.name, at.offset, "cut off garbage (%s)", f.reason)
-	case !isZero(data[at.offset:]):
-		cutsTornTail.Hit()
-		e.cut = true
-		reason := cmp.Or(f.reason, "writes that follow it reached the disk but it did not")
-		r.noteRepair(s.name, at.offset, "cut off an unfinished write (%s)", reason)
-	case size < room:
-		e.cut = true
+	case res.verdict == recordForeign:
+		e.needsNewSegment = true
+		discardsGarbage.Hit()
+		r.noteRepair(s.name, loc.offset, "cut off garbage (%s)", res.reason)
+	case !isZero(data[loc.offset:]):
+		discardsTornTail.Hit()
+		e.needsNewSegment = true
+		reason := cmp.Or(res.reason, "writes that follow it reached the disk but it did not")
+		r.noteRepair(s.name, loc.offset, "cut off an unfinished write (%s)", reason)
+	case size < wantSize:
+		e.needsNewSegment = true
 		extendsFile.Hit()
-		r.noteRepair(s.name, size, "file ends before the %d bytes that were preallocated; the log ends at offset %d", room, at.offset)
+		r.noteRepair(s.name, size, "file ends before the %d bytes that were preallocated; the log ends at offset %d", wantSize, loc.offset)
 	}
 	return e
 }
@@ -213,10 +213,10 @@ func (r *replay) noteRepair(file string, offset int64, format string, args ...an
 
 // apply adds a record to the state.
 func (r *replay) apply(s *segment, rec record) error {
-	first := rec.at.offset == headerSize
+	isFirst := rec.loc.offset == headerSize
 	var err error
 	switch {
-	case first != (rec.kind == kindBase):
+	case isFirst != (rec.kind == kindBase):
 		err = fmt.Errorf("record of kind %d does not belong here", rec.kind)
 	case rec.kind == kindBase:
 		err = r.applyBase(s, rec.payload)
@@ -228,7 +228,7 @@ func (r *replay) apply(s *segment, rec record) error {
 		err = fmt.Errorf("%w: unknown kind of record, %d", ErrNewer, rec.kind)
 	}
 	if err != nil {
-		return unreadable(s.name, rec.at.offset, err)
+		return unreadable(s.name, rec.loc.offset, err)
 	}
 	return nil
 }
@@ -262,7 +262,7 @@ func (r *replay) applyWrite(s *segment, payload []byte) error {
 	}
 	if len(c.entries) > 0 {
 		r.entries = append(r.entries[:c.entries[0].Index-next.first], c.entries...)
-		s.top = max(s.top, next.last)
+		s.maxIndex = max(s.maxIndex, next.last)
 	}
 	r.state = next
 	return nil
@@ -271,7 +271,7 @@ func (r *replay) applyWrite(s *segment, payload []byte) error {
 // chooseSnapshot returns the snapshot of the log. If it is damaged,
 // chooseSnapshot returns the previous one, provided that the log has all
 // entries after it.
-func (r *replay) chooseSnapshot(have []position) (raft.SnapshotMeta, error) {
+func (r *replay) chooseSnapshot(available []position) (raft.SnapshotMeta, error) {
 	snap, first := r.state.snap, r.state.first
 	if first > snap.Index+1 {
 		return raft.SnapshotMeta{}, corrupt(r.segments[0].name, 0, "log begins at index %d, but the snapshot ends at %d", first, snap.Index)
@@ -279,15 +279,15 @@ func (r *replay) chooseSnapshot(have []position) (raft.SnapshotMeta, error) {
 	if snap == (position{}) {
 		return raft.SnapshotMeta{}, nil
 	}
-	if !slices.Contains(have, snap) {
+	if !slices.Contains(available, snap) {
 		return raft.SnapshotMeta{}, corrupt(snapshotName(snap), 0, "the log's snapshot is missing")
 	}
 	meta, err := verifySnapshot(r.disk, snap)
-	if i := slices.Index(have, snap) - 1; err != nil && i >= 0 && have[i].Index+1 >= first {
-		older, olderErr := verifySnapshot(r.disk, have[i])
+	if i := slices.Index(available, snap) - 1; err != nil && i >= 0 && available[i].Index+1 >= first {
+		older, olderErr := verifySnapshot(r.disk, available[i])
 		if olderErr == nil {
 			usesOlderSnapshot.Hit()
-			r.noteRepair(snapshotName(snap), 0, "went back to the snapshot up to %d and the entries after it (%v)", have[i].Index, err)
+			r.noteRepair(snapshotName(snap), 0, "went back to the snapshot up to %d and the entries after it (%v)", available[i].Index, err)
 			return older, nil
 		}
 	}
@@ -295,7 +295,7 @@ func (r *replay) chooseSnapshot(have []position) (raft.SnapshotMeta, error) {
 }
 
 // readAll reads all segments, and returns the end of the log and its snapshot.
-func (r *replay) readAll(l listing) (e end, meta raft.SnapshotMeta, err error) {
+func (r *replay) readAll(l listing) (e logEnd, meta raft.SnapshotMeta, err error) {
 	if err = r.readHeaders(l.segments); err == nil {
 		e, err = r.readSegments()
 	}

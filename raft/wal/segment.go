@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	segmentMagic   = "PRWL"
-	snapshotMagic  = "PRSN"
-	formatVersion  = 1
-	tempSuffix     = ".tmp"
-	maxSegmentSize = 1 << 30 // so that all offsets fit into 32 bits, even after an oversized record
-	firstRoom      = 1 << 10 // preallocated for a new segment; the first start of a server fills half of it
+	segmentMagic    = "PRWL"
+	snapshotMagic   = "PRSN"
+	formatVersion   = 1
+	tempSuffix      = ".tmp"
+	maxSegmentSize  = 1 << 30 // so that all offsets fit into 32 bits, even after an oversized record
+	initialFileSize = 1 << 10 // preallocated for a new segment; the first start of a server fills half of it
 )
 
 // segmentHeader is the start of a segment file. It says where the previous
@@ -28,7 +28,7 @@ type segmentHeader struct {
 	seq     uint64   // 1, 2, 3, …
 	size    int64    // limit for the size of the file; only a single large record may exceed it
 	prevEnd int64    // where the previous segment ends; 0 if there was none
-	prevSum checksum // of the last record of the previous segment
+	prevCRC checksum // of the last record of the previous segment
 }
 
 // append appends the encoded header, and also returns its checksum. This is the
@@ -40,9 +40,9 @@ func (h segmentHeader) append(dst []byte) ([]byte, checksum) {
 	dst = binary.BigEndian.AppendUint64(dst, h.seq)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(h.size))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(h.prevEnd))
-	dst = binary.BigEndian.AppendUint32(dst, uint32(h.prevSum))
-	sum := sumOf(0, dst[n:])
-	return binary.BigEndian.AppendUint32(dst, uint32(sum)), sum
+	dst = binary.BigEndian.AppendUint32(dst, uint32(h.prevCRC))
+	crc := updateChecksum(0, dst[n:])
+	return binary.BigEndian.AppendUint32(dst, uint32(crc)), crc
 }
 
 // decodeSegmentHeader reads a header and returns it with the seed for the
@@ -52,11 +52,11 @@ func decodeSegmentHeader(b []byte) (segmentHeader, checksum, error) {
 		return segmentHeader{}, 0, fmt.Errorf("segment of %d bytes has no room for its header", len(b))
 	}
 	field := func(i int) uint32 { return binary.BigEndian.Uint32(b[i:]) }
-	sum := sumOf(0, b[:headerSize-4])
+	crc := updateChecksum(0, b[:headerSize-4])
 	switch {
 	case string(b[:4]) != segmentMagic:
 		return segmentHeader{}, 0, fmt.Errorf("not a segment of a log: it begins with %q, not %q", b[:4], segmentMagic)
-	case checksum(field(28)) != sum:
+	case checksum(field(28)) != crc:
 		return segmentHeader{}, 0, fmt.Errorf("checksum of the segment's header is wrong")
 	case field(4) != formatVersion:
 		return segmentHeader{}, 0, fmt.Errorf("%w: format version %d, this program reads version %d", ErrNewer, field(4), formatVersion)
@@ -67,8 +67,8 @@ func decodeSegmentHeader(b []byte) (segmentHeader, checksum, error) {
 		seq:     binary.BigEndian.Uint64(b[8:]),
 		size:    int64(field(16)),
 		prevEnd: int64(field(20)),
-		prevSum: checksum(field(24)),
-	}, sum, nil
+		prevCRC: checksum(field(24)),
+	}, crc, nil
 }
 
 // segmentName returns the name of a segment. next is the index of the next
@@ -79,13 +79,13 @@ func segmentName(seq uint64, next raft.Index) string {
 }
 
 func parseSegmentName(name string) (seq uint64, next raft.Index, ok bool) {
-	a, b, ok := twoNumbers(name, "log-", ".wal")
+	a, b, ok := parseNumberPair(name, "log-", ".wal")
 	return a, raft.Index(b), ok && name == segmentName(a, raft.Index(b))
 }
 
-// twoNumbers parses a name that consists of a prefix, a number, "-", a number
+// parseNumberPair parses a name that consists of a prefix, a number, "-", a number
 // and a suffix.
-func twoNumbers(name, prefix, suffix string) (a, b uint64, ok bool) {
+func parseNumberPair(name, prefix, suffix string) (a, b uint64, ok bool) {
 	name, hasPrefix := strings.CutPrefix(name, prefix)
 	name, hasSuffix := strings.CutSuffix(name, suffix)
 	first, second, hasDash := strings.Cut(name, "-")
@@ -98,7 +98,7 @@ func twoNumbers(name, prefix, suffix string) (a, b uint64, ok bool) {
 func snapshotName(p position) string { return fmt.Sprintf("snap-%020d-%010d.snap", p.Index, p.Term) }
 
 func parseSnapshotName(name string) (p position, ok bool) {
-	a, b, ok := twoNumbers(name, "snap-", ".snap")
+	a, b, ok := parseNumberPair(name, "snap-", ".snap")
 	p = position{raft.Index(a), raft.Term(b)}
 	return p, ok && name == snapshotName(p)
 }
@@ -111,7 +111,7 @@ type listing struct {
 	temps     []string   // left over from a crash
 }
 
-func list(d Disk) (listing, error) {
+func listFiles(d Disk) (listing, error) {
 	names, err := d.List()
 	if err != nil {
 		return listing{}, fmt.Errorf("wal: %w", err)
@@ -149,32 +149,32 @@ type tail struct {
 	seq   uint64
 	size  int64 // see segmentHeader
 	fresh bool  // has only its base record
-	at    place
+	loc   location
 }
 
-// roomFor returns the length of a segment's file whose last record ends at end:
-// firstRoom, doubled until the record fits, but not more than the segment's
+// fileSizeFor returns the length of a segment's file whose last record ends at end:
+// initialFileSize, doubled until the record fits, but not more than the segment's
 // size, unless the record itself needs more. So at most about half of the file
 // is zeros, and the records determine its length.
-func roomFor(end, size int64) int64 {
-	room := int64(firstRoom)
-	for room < end {
-		room *= 2
+func fileSizeFor(end, size int64) int64 {
+	fileSize := int64(initialFileSize)
+	for fileSize < end {
+		fileSize *= 2
 	}
-	return max(end, min(room, size))
+	return max(end, min(fileSize, size))
 }
 
 // write writes a finished record at the tail's place, and first makes the file
 // longer if necessary. The next Sync makes both the record and the new size
 // durable.
 func (t *tail) write(rec []byte) error {
-	room := roomFor(t.at.offset+int64(len(rec)), t.size)
-	if room > roomFor(t.at.offset, t.size) {
-		if err := t.file.Preallocate(room); err != nil {
+	fileSize := fileSizeFor(t.loc.offset+int64(len(rec)), t.size)
+	if fileSize > fileSizeFor(t.loc.offset, t.size) {
+		if err := t.file.Preallocate(fileSize); err != nil {
 			return err
 		}
 	}
-	_, err := t.file.WriteAt(rec, t.at.offset)
+	_, err := t.file.WriteAt(rec, t.loc.offset)
 	return err
 }
 
@@ -189,11 +189,11 @@ func createSegment(d Disk, h segmentHeader, b base) (tail, error) {
 		return tail{}, fmt.Errorf("wal: begin a segment: %w", err)
 	}
 	buf, seed := h.append(nil)
-	rec, sum := finishRecord(b.append(slices.Clone(blankHeader[:])), kindBase, place{seed: seed, offset: headerSize, durable: headerSize})
+	rec, crc := finishRecord(b.append(slices.Clone(blankHeader[:])), kindBase, location{seed: seed, offset: headerSize, durable: headerSize})
 	buf = append(buf, rec...)
 	end := int64(len(buf))
-	err = inOrder(
-		func() error { return f.Preallocate(roomFor(end, h.size)) },
+	err = runSteps(
+		func() error { return f.Preallocate(fileSizeFor(end, h.size)) },
 		func() error { _, err := f.WriteAt(buf, 0); return err },
 		f.Sync,
 		func() error { return d.Rename(temp, name) },
@@ -204,11 +204,11 @@ func createSegment(d Disk, h segmentHeader, b base) (tail, error) {
 		return tail{}, fmt.Errorf("wal: begin a segment: %w", err)
 	}
 	return tail{file: f, name: name, seq: h.seq, size: h.size, fresh: true,
-		at: place{seed: seed, prev: sum, offset: end, durable: end}}, nil
+		loc: location{seed: seed, prev: crc, offset: end, durable: end}}, nil
 }
 
-// inOrder runs the steps in order and returns the first error.
-func inOrder(steps ...func() error) error {
+// runSteps runs the steps in order and returns the first error.
+func runSteps(steps ...func() error) error {
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err

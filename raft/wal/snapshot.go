@@ -13,7 +13,7 @@ import (
 const (
 	snapshotHead    = 12 // magic, version, length of the metadata
 	snapshotTrailer = 12 // length of the body, checksum
-	sumSize         = 4
+	checksumSize    = 4
 	blockSize       = 64 << 10
 	maxMeta         = 1 << 20 // encoded metadata
 )
@@ -66,16 +66,16 @@ func appendSnapshotHead(dst []byte, meta raft.SnapshotMeta) ([]byte, checksum, e
 	dst = binary.BigEndian.AppendUint32(dst, formatVersion)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(m)))
 	dst = append(dst, m...)
-	sum := sumOf(0, dst)
-	return binary.BigEndian.AppendUint32(dst, uint32(sum)), sum, nil
+	crc := updateChecksum(0, dst)
+	return binary.BigEndian.AppendUint32(dst, uint32(crc)), crc, nil
 }
 
-// blockSum returns the checksum of block i of the snapshot whose head has the
+// blockChecksum returns the checksum of block i of the snapshot whose head has the
 // checksum seed.
-func blockSum(seed checksum, i uint64, block []byte) checksum {
+func blockChecksum(seed checksum, i uint64, block []byte) checksum {
 	var n [8]byte
 	binary.BigEndian.PutUint64(n[:], i)
-	return sumOf(sumOf(seed, n[:]), block)
+	return updateChecksum(updateChecksum(seed, n[:]), block)
 }
 
 // Write appends to the snapshot's body.
@@ -98,9 +98,9 @@ func (s *SnapshotWriter) flush() {
 	if len(s.block) == 0 {
 		return
 	}
-	sum := blockSum(s.seed, s.size/blockSize, s.block)
+	crc := blockChecksum(s.seed, s.size/blockSize, s.block)
 	s.size += uint64(len(s.block))
-	s.block = binary.BigEndian.AppendUint32(s.block, uint32(sum))
+	s.block = binary.BigEndian.AppendUint32(s.block, uint32(crc))
 	s.write(s.block)
 	s.block = s.block[:0]
 }
@@ -118,8 +118,8 @@ func (s *SnapshotWriter) write(b []byte) {
 func (s *SnapshotWriter) Commit() error {
 	s.flush()
 	trailer := binary.BigEndian.AppendUint64(nil, s.size)
-	s.write(binary.BigEndian.AppendUint32(trailer, uint32(sumOf(s.seed, trailer))))
-	err := inOrder(
+	s.write(binary.BigEndian.AppendUint32(trailer, uint32(updateChecksum(s.seed, trailer))))
+	err := runSteps(
 		func() error { return s.err },
 		s.file.Sync,
 		s.file.Close,
@@ -185,7 +185,7 @@ func (w *WAL) RemoveOlderSnapshot() error {
 	if w.err != nil {
 		return w.err
 	}
-	l, err := list(w.disk)
+	l, err := listFiles(w.disk)
 	if err != nil {
 		return w.poison(err)
 	}
@@ -200,14 +200,14 @@ func (w *WAL) RemoveOlderSnapshot() error {
 // removeSnapshots removes all snapshots that are older than the previous one.
 // If newer is true, it also removes those that are newer than the log's
 // snapshot: a crash came before the log used them.
-func (w *WAL) removeSnapshots(newer bool) error {
-	l, err := list(w.disk)
+func (w *WAL) removeSnapshots(removeNewer bool) error {
+	l, err := listFiles(w.disk)
 	if err != nil {
 		return w.poison(err)
 	}
 	current := slices.Index(l.snapshots, w.state.snap)
 	for i, p := range l.snapshots {
-		if i == current || i == current-1 || i > current && !newer {
+		if i == current || i == current-1 || i > current && !removeNewer {
 			continue
 		}
 		name := snapshotName(p)

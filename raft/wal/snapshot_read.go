@@ -12,14 +12,14 @@ import (
 // reads: for damaged bytes it returns a [*CorruptError]. Another goroutine than
 // that of the WAL may use it.
 type SnapshotReader struct {
-	file   File
-	name   string
-	seed   checksum // of the head
-	start  int64    // of the body in the file
-	size   int64    // of the body
-	offset int64    // of the next Read
-	block  []byte   // the current block, with its checksum
-	number int64    // of the current block; -1 if there is none
+	file       File
+	name       string
+	seed       checksum // of the head
+	start      int64    // of the body in the file
+	size       int64    // of the body
+	offset     int64    // of the next Read
+	block      []byte   // the current block, with its checksum
+	blockIndex int64    // of the current block; -1 if there is none
 }
 
 var (
@@ -47,7 +47,7 @@ func openSnapshot(d Disk, p position) (raft.SnapshotMeta, *SnapshotReader, error
 	if err != nil {
 		return raft.SnapshotMeta{}, nil, fmt.Errorf("wal: read a snapshot: %w", err)
 	}
-	r := &SnapshotReader{file: f, name: name, number: -1}
+	r := &SnapshotReader{file: f, name: name, blockIndex: -1}
 	meta, err := r.readHead()
 	if err == nil {
 		err = r.readTrailer()
@@ -75,14 +75,14 @@ func (r *SnapshotReader) readHead() (raft.SnapshotMeta, error) {
 	case n > maxMeta:
 		return raft.SnapshotMeta{}, corrupt(r.name, 8, "length of the snapshot's meta data is out of bounds")
 	}
-	r.start = snapshotHead + n + sumSize
+	r.start = snapshotHead + n + checksumSize
 	head = make([]byte, r.start)
 	if err := r.read(head, 0); err != nil {
 		return raft.SnapshotMeta{}, err
 	}
-	head, sum := head[:snapshotHead+n], binary.BigEndian.Uint32(head[snapshotHead+n:])
-	r.seed = sumOf(0, head)
-	if checksum(sum) != r.seed {
+	head, crc := head[:snapshotHead+n], binary.BigEndian.Uint32(head[snapshotHead+n:])
+	r.seed = updateChecksum(0, head)
+	if checksum(crc) != r.seed {
 		return raft.SnapshotMeta{}, corrupt(r.name, 0, "checksum of the snapshot's meta data is wrong")
 	}
 	if version := binary.BigEndian.Uint32(head[4:]); version != formatVersion {
@@ -108,12 +108,12 @@ func (r *SnapshotReader) readTrailer() error {
 	if err := r.read(trailer, end-snapshotTrailer); err != nil {
 		return err
 	}
-	if checksum(binary.BigEndian.Uint32(trailer[8:])) != sumOf(r.seed, trailer[:8]) {
+	if checksum(binary.BigEndian.Uint32(trailer[8:])) != updateChecksum(r.seed, trailer[:8]) {
 		return corrupt(r.name, end-snapshotTrailer, "checksum of the snapshot's end is wrong")
 	}
 	r.size = int64(binary.BigEndian.Uint64(trailer))
 	blocks := (r.size + blockSize - 1) / blockSize
-	if r.size < 0 || r.size > end || r.start+r.size+blocks*sumSize+snapshotTrailer != end {
+	if r.size < 0 || r.size > end || r.start+r.size+blocks*checksumSize+snapshotTrailer != end {
 		return corrupt(r.name, end-snapshotTrailer, "snapshot's body does not have the %d bytes that it had", r.size)
 	}
 	return nil
@@ -157,31 +157,31 @@ func (r *SnapshotReader) readBlock(b []byte, offset int64) (int, error) {
 	if offset < 0 || offset >= r.size {
 		return 0, io.EOF
 	}
-	if err := r.load(offset / blockSize); err != nil {
+	if err := r.loadBlock(offset / blockSize); err != nil {
 		return 0, err
 	}
-	return copy(b, r.block[offset%blockSize:len(r.block)-sumSize]), nil
+	return copy(b, r.block[offset%blockSize:len(r.block)-checksumSize]), nil
 }
 
-// load reads and checks a block, unless it is the current one.
-func (r *SnapshotReader) load(number int64) error {
-	if number == r.number {
+// loadBlock reads and checks a block, unless it is the current one.
+func (r *SnapshotReader) loadBlock(index int64) error {
+	if index == r.blockIndex {
 		return nil
 	}
-	r.number = -1
-	n := min(r.size-number*blockSize, blockSize)
+	r.blockIndex = -1
+	n := min(r.size-index*blockSize, blockSize)
 	if r.block == nil {
-		r.block = make([]byte, 0, min(r.size, blockSize)+sumSize)
+		r.block = make([]byte, 0, min(r.size, blockSize)+checksumSize)
 	}
-	r.block = r.block[:n+sumSize]
-	at := r.start + number*(blockSize+sumSize)
-	if err := r.read(r.block, at); err != nil {
+	r.block = r.block[:n+checksumSize]
+	offset := r.start + index*(blockSize+checksumSize)
+	if err := r.read(r.block, offset); err != nil {
 		return err
 	}
-	if blockSum(r.seed, uint64(number), r.block[:n]) != checksum(binary.BigEndian.Uint32(r.block[n:])) {
-		return corrupt(r.name, at, "checksum of a block of the snapshot is wrong")
+	if blockChecksum(r.seed, uint64(index), r.block[:n]) != checksum(binary.BigEndian.Uint32(r.block[n:])) {
+		return corrupt(r.name, offset, "checksum of a block of the snapshot is wrong")
 	}
-	r.number = number
+	r.blockIndex = index
 	return nil
 }
 
@@ -195,8 +195,8 @@ func verifySnapshot(d Disk, p position) (raft.SnapshotMeta, error) {
 		return meta, err
 	}
 	defer r.Close()
-	for number := int64(0); number*blockSize < r.size; number++ {
-		if err := r.load(number); err != nil {
+	for index := int64(0); index*blockSize < r.size; index++ {
+		if err := r.loadBlock(index); err != nil {
 			return meta, err
 		}
 	}

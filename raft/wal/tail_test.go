@@ -14,28 +14,28 @@ import (
 	"praetor/sim/disk"
 )
 
-// stages is a log of one segment, and its content after each record.
-type stages struct {
-	files map[string][]byte
-	name  string
-	ends  []int // offset after the end mark of each record
-	held  []raft.Stored
+// segmentFixture is a log of one segment, and its content after each record.
+type segmentFixture struct {
+	files  map[string][]byte
+	name   string
+	ends   []int // offset after the end mark of each record
+	states []raft.Stored
 }
 
-// newStages makes a segment that has grown once. All its records but the last
+// newSegmentFixture makes a segment that has grown once. All its records but the last
 // one are synced.
-func newStages(t *testing.T) stages {
+func newSegmentFixture(t *testing.T) segmentFixture {
 	r := newRig(t, 1<<20)
 	r.open()
-	var s stages
-	note := func() {
+	var s segmentFixture
+	recordState := func() {
 		s.files = r.files()
 		s.name = segments(s.files)[0]
-		s.ends = append(s.ends, ends(s.files[s.name]))
-		s.held = append(s.held, r.model.now)
+		s.ends = append(s.ends, usedLen(s.files[s.name]))
+		s.states = append(s.states, r.model.current)
 	}
-	note()
-	add := func(w raft.Write) { r.ok(r.sync()); r.ok(r.append(w)); note() }
+	recordState()
+	add := func(w raft.Write) { r.must(r.sync()); r.must(r.append(w)); recordState() }
 	add(raft.Write{Hard: &raft.HardState{Cluster: 9, Term: 4, Vote: "n1"}, Entries: entries(1, 4, 4)})
 	add(raft.Write{Entries: []raft.Entry{{Index: 5, Term: 4, Data: bytes.Repeat([]byte("x"), 3700)}}})
 	for i := raft.Index(6); i < 12; i++ {
@@ -51,7 +51,7 @@ func newStages(t *testing.T) stages {
 func aligned(offset int) int { return (offset + 31) &^ 31 }
 
 // open opens the log with another content of the segment, and appends to it.
-func (s stages) open(t *testing.T, content []byte) (raft.Stored, []wal.Repair, error) {
+func (s segmentFixture) open(t *testing.T, content []byte) (raft.Stored, []wal.Repair, error) {
 	t.Helper()
 	files := map[string][]byte{s.name: content}
 	w, stored, err := reopen(t, files)
@@ -59,34 +59,34 @@ func (s stages) open(t *testing.T, content []byte) (raft.Stored, []wal.Repair, e
 		return stored, nil, err
 	}
 	r := &rig{t: t, disk: diskOf(t, files), size: 1 << 20}
-	r.model.may = []raft.Stored{stored}
+	r.model.recoverable = []raft.Stored{stored}
 	r.open()
-	r.goesOn()
+	r.checkAppendable()
 	return stored, w.Repairs(), nil
 }
 
 // The last segment may be cut anywhere: Open returns every record that is still
 // complete, and reports the cut. Only the head must be complete, because a
 // segment gets its name after that.
-func TestATruncatedLastSegmentKeepsEveryWholeRecord(t *testing.T) {
+func TestTruncatedLastSegmentKeepsCompleteRecords(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it truncates the file at every byte")
-	s := newStages(t)
+	s := newSegmentFixture(t)
 	for n := range s.files[s.name] {
 		got, repairs, err := s.open(t, s.files[s.name][:n])
 		if n < s.ends[0] {
-			refused(t, err, s.name, int64(n))
+			checkCorrupt(t, err, s.name, int64(n))
 			continue
 		}
-		whole := 0
-		for whole+1 < len(s.ends) && s.ends[whole+1] <= n {
-			whole++
+		lastComplete := 0
+		for lastComplete+1 < len(s.ends) && s.ends[lastComplete+1] <= n {
+			lastComplete++
 		}
-		if err != nil || !same(got, s.held[whole]) {
-			t.Fatalf("cut to %d bytes: got %s, %v; want %s", n, describe(got), err, describe(s.held[whole]))
+		if err != nil || !sameState(got, s.states[lastComplete]) {
+			t.Fatalf("cut to %d bytes: got %s, %v; want %s", n, describe(got), err, describe(s.states[lastComplete]))
 		}
 		// A file that ends where a record filled it looks as before its growth.
 		want := 1
-		if n == 4096 && aligned(s.ends[whole]) == n {
+		if n == 4096 && aligned(s.ends[lastComplete]) == n {
 			want = 0
 		}
 		if len(repairs) != want || want == 1 && repairs[0].File != s.name {
@@ -97,29 +97,29 @@ func TestATruncatedLastSegmentKeepsEveryWholeRecord(t *testing.T) {
 
 // Open cuts off and reports garbage after the last record, anywhere in the file
 // and after its end. No record is lost.
-func TestGarbageBehindTheLastRecordIsCutOff(t *testing.T) {
-	s := newStages(t)
-	whole := s.files[s.name]
-	end, last := s.ends[len(s.ends)-1], s.held[len(s.held)-1]
+func TestGarbageAfterLastRecordIsDiscarded(t *testing.T) {
+	s := newSegmentFixture(t)
+	original := s.files[s.name]
+	end, last := s.ends[len(s.ends)-1], s.states[len(s.states)-1]
 	rng := rand.New(rand.NewPCG(1, 1))
 	random := make([]byte, 5000)
 	for i := range random {
 		random[i] = byte(1 + rng.IntN(255))
 	}
-	for _, pattern := range [][]byte{random, bytes.Repeat([]byte{0xa5}, 5000), bytes.Repeat([]byte{0xff}, 5000), whole[:4200]} {
-		for _, at := range []int{end, aligned(end), aligned(end) + 1, aligned(end) + 64, 8191, 8192} {
+	for _, pattern := range [][]byte{random, bytes.Repeat([]byte{0xa5}, 5000), bytes.Repeat([]byte{0xff}, 5000), original[:4200]} {
+		for _, offset := range []int{end, aligned(end), aligned(end) + 1, aligned(end) + 64, 8191, 8192} {
 			for _, n := range []int{1, 31, 32, 37, 64, 100, len(pattern)} {
 				garbage := pattern[:n]
-				over := slices.Concat(whole[:at], garbage) // the file ends with it
-				within := slices.Clone(whole)
-				copy(within[at:], garbage)
-				for what, content := range map[string][]byte{"at the end of the file": over, "within the file": within} {
-					if bytes.Equal(content, whole) {
+				atEnd := slices.Concat(original[:offset], garbage) // the file ends with it
+				within := slices.Clone(original)
+				copy(within[offset:], garbage)
+				for placement, content := range map[string][]byte{"at the end of the file": atEnd, "within the file": within} {
+					if bytes.Equal(content, original) {
 						continue // nothing of it fits there
 					}
 					got, repairs, err := s.open(t, content)
-					if err != nil || !same(got, last) || len(repairs) != 1 {
-						t.Errorf("%d bytes of garbage (%.4x…) at %d (of %d), %s: got %s, %v, repairs %v", n, garbage, at, end, what, describe(got), err, repairs)
+					if err != nil || !sameState(got, last) || len(repairs) != 1 {
+						t.Errorf("%d bytes of garbage (%.4x…) at %d (of %d), %s: got %s, %v, repairs %v", n, garbage, offset, end, placement, describe(got), err, repairs)
 					}
 				}
 			}
@@ -130,8 +130,8 @@ func TestGarbageBehindTheLastRecordIsCutOff(t *testing.T) {
 // The padding between records must be zero. Anything else is damage, in the
 // last segment and in a sealed one, although no record has changed.
 func TestChangedPaddingBetweenRecordsIsReported(t *testing.T) {
-	s := newStages(t)
-	sealed := lived(t)
+	s := newSegmentFixture(t)
+	sealed := populatedLog(t)
 	files := sealed.files()
 	first := segments(files)[0]
 	records := 0
@@ -141,21 +141,21 @@ func TestChangedPaddingBetweenRecordsIsReported(t *testing.T) {
 		end   int // of what counts
 	}{
 		{s.name, s.files, s.ends[len(s.ends)-2]}, // all but the last record's
-		{first, files, aligned(ends(files[first])) - sealSize},
+		{first, files, aligned(usedLen(files[first])) - sealSize},
 	} {
-		whole := c.files[c.name]
-		for _, from := range recordEnds(whole) {
+		data := c.files[c.name]
+		for _, from := range recordEnds(data) {
 			if from >= c.end {
 				break
 			}
 			records++
-			for at := from; at < aligned(from); at++ {
-				whole[at] = 1
+			for offset := from; offset < aligned(from); offset++ {
+				data[offset] = 1
 				_, _, err := reopen(t, c.files)
-				whole[at] = 0
-				refused(t, err, c.name, int64(at))
+				data[offset] = 0
+				checkCorrupt(t, err, c.name, int64(offset))
 				if err != nil && !strings.Contains(err.Error(), "between this record and the next") {
-					t.Errorf("padding at %d: %v", at, err)
+					t.Errorf("padding at %d: %v", offset, err)
 				}
 			}
 		}
@@ -182,18 +182,18 @@ func recordEnds(segment []byte) (out []int) {
 // the newest record was written: zeros, garbage, or bytes from elsewhere in the
 // log.
 func TestOverwrittenPartsAreReported(t *testing.T) {
-	s := newStages(t)
-	whole := s.files[s.name]
+	s := newSegmentFixture(t)
+	original := s.files[s.name]
 	newest := aligned(s.ends[len(s.ends)-2])
 	rng := rand.New(rand.NewPCG(2, 2))
 	for range 2000 {
 		n := 1 + rng.IntN(1<<rng.IntN(10))
-		at := rng.IntN(newest - n)
+		offset := rng.IntN(newest - n)
 		if rng.IntN(2) == 0 { // where records begin
-			at = at &^ 31
+			offset = offset &^ 31
 		}
-		b := slices.Clone(whole)
-		switch part := b[at : at+n]; rng.IntN(3) {
+		b := slices.Clone(original)
+		switch part := b[offset : offset+n]; rng.IntN(3) {
 		case 0:
 			clear(part)
 		case 1:
@@ -201,29 +201,29 @@ func TestOverwrittenPartsAreReported(t *testing.T) {
 				part[i] = byte(rng.Uint32())
 			}
 		case 2:
-			copy(part, whole[rng.IntN(newest-n):])
+			copy(part, original[rng.IntN(newest-n):])
 		}
-		if bytes.Equal(b, whole) {
+		if bytes.Equal(b, original) {
 			continue
 		}
 		got, _, err := s.open(t, b)
 		if err == nil {
-			t.Fatalf("%d bytes at %d are different: got %s", n, at, describe(got))
+			t.Fatalf("%d bytes at %d are different: got %s", n, offset, describe(got))
 		}
-		refused(t, err, s.name, int64(at+n-1))
+		checkCorrupt(t, err, s.name, int64(offset+n-1))
 	}
 }
 
 // A header with a wrong checksum is a damaged record, and not garbage, if its
 // offset or its prev crc is still right.
-func TestADamagedHeaderDoesNotLookLikeGarbage(t *testing.T) {
-	s := newStages(t)
+func TestCorruptHeaderIsNotMistakenForGarbage(t *testing.T) {
+	s := newSegmentFixture(t)
 	newest, durable := aligned(s.ends[len(s.ends)-2]), aligned(s.ends[len(s.ends)-3])
 	for _, c := range []struct {
-		name    string
-		at      int
-		changed [][2]int // parts of the header
-		refused bool
+		name        string
+		offset      int
+		changed     [][2]int // parts of the header
+		wantCorrupt bool
 	}{
 		{"only the offset fits", newest, [][2]int{{0, 8}, {12, 32}}, true},
 		{"only the prev crc fits", newest, [][2]int{{0, 16}, {20, 32}}, true},
@@ -233,14 +233,14 @@ func TestADamagedHeaderDoesNotLookLikeGarbage(t *testing.T) {
 	} {
 		b := slices.Clone(s.files[s.name])
 		for _, part := range c.changed {
-			for i := c.at + part[0]; i < c.at+part[1]; i++ {
+			for i := c.offset + part[0]; i < c.offset+part[1]; i++ {
 				b[i] ^= 0x5a
 			}
 		}
 		got, repairs, err := s.open(t, b)
-		if c.refused {
-			refused(t, err, s.name, int64(c.at))
-		} else if err != nil || !same(got, s.held[len(s.held)-2]) || len(repairs) != 1 {
+		if c.wantCorrupt {
+			checkCorrupt(t, err, s.name, int64(c.offset))
+		} else if err != nil || !sameState(got, s.states[len(s.states)-2]) || len(repairs) != 1 {
 			t.Errorf("%s: got %s, %v, repairs %v", c.name, describe(got), err, repairs)
 		}
 	}
@@ -250,31 +250,31 @@ func TestADamagedHeaderDoesNotLookLikeGarbage(t *testing.T) {
 // continues the repair, and finds the same records.
 func TestAnInterruptedRepairIsRepeated(t *testing.T) {
 	testdepth.SkipIfShort(t, "it recovers from every crash state")
-	s := newStages(t)
-	whole := s.files[s.name]
-	end, last := s.ends[len(s.ends)-1], s.held[len(s.held)-1]
-	for what, content := range map[string][]byte{
-		"zeros are cut off":          whole[:8000],
-		"padding is cut off":         whole[:end+1],
-		"all padding is cut off":     whole[:end],
-		"garbage in the padding":     slices.Concat(whole[:end], []byte("G"), make([]byte, 8192-end-1)),
-		"garbage from there on":      slices.Concat(whole[:end], bytes.Repeat([]byte("G"), 600)),
-		"garbage behind the padding": slices.Concat(whole[:aligned(end)], bytes.Repeat([]byte("G"), 600)),
+	s := newSegmentFixture(t)
+	original := s.files[s.name]
+	end, last := s.ends[len(s.ends)-1], s.states[len(s.states)-1]
+	for name, content := range map[string][]byte{
+		"zeros are cut off":          original[:8000],
+		"padding is cut off":         original[:end+1],
+		"all padding is cut off":     original[:end],
+		"garbage in the padding":     slices.Concat(original[:end], []byte("G"), make([]byte, 8192-end-1)),
+		"garbage from there on":      slices.Concat(original[:end], bytes.Repeat([]byte("G"), 600)),
+		"garbage behind the padding": slices.Concat(original[:aligned(end)], bytes.Repeat([]byte("G"), 600)),
 	} {
 		d := diskOf(t, map[string][]byte{s.name: content})
 		states := 0
 		d.Fault = func(disk.Op) disk.Fault {
-			for after := range d.CrashStates() {
+			for crashed := range d.CrashStates() {
 				states++
-				r := &rig{t: t, disk: after, size: 1 << 20}
-				r.model.may = []raft.Stored{last}
+				r := &rig{t: t, disk: crashed, size: 1 << 20}
+				r.model.recoverable = []raft.Stored{last}
 				r.open()
-				r.goesOn()
+				r.checkAppendable()
 			}
 			return disk.Fault{}
 		}
 		if _, _, err := openWAL(d, 1<<20); err != nil || states < 100 {
-			t.Errorf("%s: %d crash states, %v", what, states, err)
+			t.Errorf("%s: %d crash states, %v", name, states, err)
 		}
 	}
 }

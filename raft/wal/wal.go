@@ -78,39 +78,39 @@ func (w *WAL) append(c change) error {
 	if n := c.maxSize(); n > maxPayload {
 		return fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, n, maxPayload)
 	}
-	if err := w.appendRecord(kindWrite, c.append(w.blank())); err != nil {
+	if err := w.appendRecord(kindWrite, c.append(w.newRecordBuffer())); err != nil {
 		return err
 	}
 	w.state = next
 	w.newSnapshot = w.newSnapshot || c.snap != nil
 	if len(c.entries) > 0 {
 		s := &w.segments[len(w.segments)-1]
-		s.top = max(s.top, next.last)
+		s.maxIndex = max(s.maxIndex, next.last)
 	}
 	return nil
 }
 
-// blank returns the reused buffer with a blank header.
-func (w *WAL) blank() []byte { return append(w.buf[:0], blankHeader[:]...) }
+// newRecordBuffer returns the reused buffer with a blank header.
+func (w *WAL) newRecordBuffer() []byte { return append(w.buf[:0], blankHeader[:]...) }
 
 // appendRecord writes a record. b is its blank header and its payload. If the
 // segment has no room for the record and a seal, appendRecord first begins a
 // new segment, unless this one is still empty.
 func (w *WAL) appendRecord(k kind, b []byte) error {
 	t := &w.tail
-	end := t.at.offset + recordSize(len(b)-headerSize)
+	end := t.loc.offset + recordSize(len(b)-headerSize)
 	if end+recordSize(0) > t.size && !t.fresh {
 		if err := w.roll(); err != nil {
 			return err
 		}
 	}
-	b, sum := finishRecord(b, k, t.at)
+	b, crc := finishRecord(b, k, t.loc)
 	w.buf = b
 	if err := t.write(b); err != nil {
 		return w.poison(fmt.Errorf("wal: append: %w", err))
 	}
-	t.at.offset += int64(len(b))
-	t.at.prev = sum
+	t.loc.offset += int64(len(b))
+	t.loc.prev = crc
 	t.fresh = false
 	return nil
 }
@@ -120,13 +120,13 @@ func (w *WAL) appendRecord(k kind, b []byte) error {
 // may succeed without having written anything.
 func (w *WAL) Sync() error {
 	t := &w.tail
-	if w.err != nil || t.at.durable == t.at.offset {
+	if w.err != nil || t.loc.durable == t.loc.offset {
 		return w.err
 	}
 	if err := t.file.Sync(); err != nil {
 		return w.poison(fmt.Errorf("wal: sync: %w", err))
 	}
-	t.at.durable = t.at.offset
+	t.loc.durable = t.loc.offset
 	if w.newSnapshot {
 		w.newSnapshot = false
 		return w.removeSnapshots(false)
@@ -136,7 +136,7 @@ func (w *WAL) Sync() error {
 
 // poison makes all further calls return err.
 func (w *WAL) poison(err error) error {
-	failsForGood.Hit()
+	failsPermanently.Hit()
 	w.err = err
 	return err
 }
@@ -157,17 +157,17 @@ func (w *WAL) roll() error {
 	next, err := createSegment(w.disk, segmentHeader{
 		seq:     old.seq + 1,
 		size:    w.options.SegmentSize,
-		prevEnd: old.at.offset,
-		prevSum: old.at.prev,
+		prevEnd: old.loc.offset,
+		prevCRC: old.loc.prev,
 	}, w.state.base())
 	if err != nil {
 		return w.poison(err)
 	}
 	w.addSegment(next)
 	startsSegment.Hit()
-	seal, _ := finishRecord(append([]byte(nil), blankHeader[:]...), kindSeal, old.at)
-	if err := inOrder(
-		func() error { _, err := old.file.WriteAt(seal, old.at.offset); return err },
+	seal, _ := finishRecord(append([]byte(nil), blankHeader[:]...), kindSeal, old.loc)
+	if err := runSteps(
+		func() error { _, err := old.file.WriteAt(seal, old.loc.offset); return err },
 		old.file.Sync,
 		old.file.Close,
 	); err != nil {
@@ -195,11 +195,11 @@ func (w *WAL) Compact(before raft.Index) error {
 	if before > w.state.snap.Index+1 {
 		return fmt.Errorf("%w: compact before %d, but the snapshot ends at %d", ErrOrder, before, w.state.snap.Index)
 	}
-	for len(w.segments) > 1 && w.segments[0].top < before {
+	for len(w.segments) > 1 && w.segments[0].maxIndex < before {
 		name := w.segments[0].name
 		removesSegment.Hit()
 		// Remove one at a time, so that a crash cannot leave a gap.
-		if err := inOrder(
+		if err := runSteps(
 			func() error { return w.disk.Remove(name) },
 			w.disk.SyncDir,
 		); err != nil {
@@ -213,8 +213,8 @@ func (w *WAL) Compact(before raft.Index) error {
 // Repairs returns what Open has repaired, in order.
 func (w *WAL) Repairs() []Repair { return w.repairs }
 
-func (w *WAL) noteRepair(file, what string) {
-	w.repairs = append(w.repairs, Repair{File: file, What: what})
+func (w *WAL) noteRepair(file, description string) {
+	w.repairs = append(w.repairs, Repair{File: file, What: description})
 }
 
 // Close syncs and closes the log. It first appends an empty record, which
@@ -224,7 +224,7 @@ func (w *WAL) Close() error {
 	if w.err == ErrClosed {
 		return w.err
 	}
-	err := inOrder(
+	err := runSteps(
 		w.Sync,
 		func() error { return w.append(change{}) },
 		w.Sync,

@@ -18,7 +18,7 @@ import (
 func TestOnTheRealDisk(t *testing.T) {
 	d := osDisk(t)
 	w, stored, err := wal.Open(d, wal.Options{})
-	if err != nil || last(stored) != 0 {
+	if err != nil || lastIndex(stored) != 0 {
 		t.Fatal(stored, err)
 	}
 	var m model
@@ -55,7 +55,7 @@ func TestOnTheRealDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.durable()
+	m.markDurable()
 	m.find(t, stored)
 }
 

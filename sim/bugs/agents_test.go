@@ -6,7 +6,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestAKnownFailureDoesNotCatchABug(t *testing.T) {
+func TestKnownFailureDoesNotCountAsDetection(t *testing.T) {
 	const known = `=== RUN   TestRandomFaults/seed=1
     random_test.go:53: known failure: two recovered servers both lead
         seed 1 violates "a lock never has two holders" at 9.000s:
@@ -25,7 +25,7 @@ func TestAKnownFailureDoesNotCatchABug(t *testing.T) {
 		{known + caught, false, []failure{{Seed: 2, Rule: "no write is applied twice", Detail: "PUT /v1/txn"}}},
 		{known, true, []failure{{Seed: 2, Rule: "no agent panics or hangs"}}},
 	} {
-		if diff := cmp.Diff(c.want, readAgentTests([]byte(c.out), c.panicked).Failures); diff != "" {
+		if diff := cmp.Diff(c.want, parseAgentTests([]byte(c.out), c.panicked).Failures); diff != "" {
 			t.Errorf("%s(-want +got)\n%s", c.out, diff)
 		}
 	}

@@ -111,8 +111,8 @@ func Parse(name, text string) (Bug, error) {
 			return b, fmt.Errorf("bugs: %s: it ends after %q", name, f.key)
 		}
 	}
-	if why, ok := strings.CutPrefix(lines[0], "rare: "); ok {
-		b.Rare, lines = why, lines[1:]
+	if reason, ok := strings.CutPrefix(lines[0], "rare: "); ok {
+		b.Rare, lines = reason, lines[1:]
 	}
 	b.Story, lines = parseStory(lines)
 	if b.Scope != "" && !slices.Contains(scopes, b.Scope) {

@@ -36,8 +36,8 @@ func mustAll(t *testing.T) []Bug {
 	return all
 }
 
-// withBlind returns all bugs, also those that nobody may tune the search for.
-func withBlind(t *testing.T) []Bug {
+// allWithExtras returns all bugs, also those that nobody may tune the search for.
+func allWithExtras(t *testing.T) []Bug {
 	t.Helper()
 	all := mustAll(t)
 	for _, dir := range []string{"blind", "agents"} {
@@ -51,7 +51,7 @@ func withBlind(t *testing.T) []Bug {
 }
 
 func TestEveryBugStillApplies(t *testing.T) {
-	for _, b := range withBlind(t) {
+	for _, b := range allWithExtras(t) {
 		if _, err := b.Plant(readModule); err != nil {
 			t.Error(err)
 		}
@@ -62,7 +62,7 @@ func TestEveryBugStillApplies(t *testing.T) {
 // made of the code without it: that takes milliseconds, and a build seconds.
 func TestEveryBugCompiles(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it type-checks a package for each bug")
-	all := withBlind(t)
+	all := allWithExtras(t)
 	c := newCompiler(t, all)
 	for _, b := range all {
 		planted, err := b.Plant(readModule)
@@ -157,15 +157,15 @@ func (c *compiler) parse(file, text string) (*ast.File, error) {
 func TestMostBugsCanBeMerged(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs the go command")
 	all := mustAll(t)
-	files, alone, err := merge(all, readModule)
+	files, unmerged, err := merge(all, readModule)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, b := range alone {
+	for _, b := range unmerged {
 		t.Logf("%s is built by itself", b.Name)
 	}
-	if len(alone) > len(all)/10 {
-		t.Errorf("%d of %d bugs must be built by themselves", len(alone), len(all))
+	if len(unmerged) > len(all)/10 {
+		t.Errorf("%d of %d bugs must be built by themselves", len(unmerged), len(all))
 	}
 	c := newCompiler(t, all)
 	for file := range files {
@@ -182,7 +182,7 @@ func TestMostBugsCanBeMerged(t *testing.T) {
 	}
 }
 
-func TestABugThatIsNotWellFormedIsRefused(t *testing.T) {
+func TestParseRejectsMalformedBug(t *testing.T) {
 	const head = "what: a\nrule: b\nsection: c\nchecker: d\nscope: raft\n"
 	for text, want := range map[string]string{
 		"":                   "must",
@@ -201,7 +201,7 @@ func TestABugThatIsNotWellFormedIsRefused(t *testing.T) {
 	}
 }
 
-func TestABugNeedsOnlyWhatAndRuleAndAnEdit(t *testing.T) {
+func TestParseMinimalBug(t *testing.T) {
 	const text = "what: a\nrule: b\n\nedit f.go\n-a\n+b\n"
 	for _, saved := range []string{text, "\ufeff" + strings.ReplaceAll(text, "\n", "\r\n")} {
 		b, err := Parse("x", saved)
@@ -214,7 +214,7 @@ func TestABugNeedsOnlyWhatAndRuleAndAnEdit(t *testing.T) {
 	}
 }
 
-func TestAnEditAppliesOnce(t *testing.T) {
+func TestEditMustMatchExactlyOnce(t *testing.T) {
 	for src, ok := range map[string]bool{"x\na\ny\n": true, "x\ny\n": false, "a\na\n": false, "xa\n": false, "a\n": true} {
 		b := Bug{Name: "b", Edits: []Edit{{File: "f.go", Old: "a\n", New: "b\n"}}}
 		got, err := b.Plant(func(string) ([]byte, error) { return []byte(src), nil })
@@ -224,7 +224,7 @@ func TestAnEditAppliesOnce(t *testing.T) {
 	}
 }
 
-func TestTheScoreIsThatOfTheSearch(t *testing.T) {
+func TestScoreCountsOnlySearch(t *testing.T) {
 	m := Matrix{Limit: 10, Kills: []Kill{
 		{Bug: Bug{Name: "a"}, Rule: "r", Seeds: 7},
 		{Bug: Bug{Name: "b"}, Scenario: "only-a-scenario", ScenarioRule: "r"},
@@ -244,7 +244,7 @@ func TestTheScoreIsThatOfTheSearch(t *testing.T) {
 	}
 }
 
-func TestEveryBugNamesARuleOfTheSimulator(t *testing.T) {
+func TestEveryBugNamesExistingInvariant(t *testing.T) {
 	for _, b := range mustAll(t) {
 		if !slices.ContainsFunc(sim.Rules(), func(r sim.Rule) bool { return r.Name == b.Checker }) {
 			t.Errorf("%s: the simulator has no rule %q", b.Name, b.Checker)
@@ -253,7 +253,7 @@ func TestEveryBugNamesARuleOfTheSimulator(t *testing.T) {
 }
 
 // The page is written by "go run ./cmd/sim bugs -md docs/kill-matrix.md".
-func TestTheKillMatrixHasAllBugs(t *testing.T) {
+func TestKillMatrixListsAllBugs(t *testing.T) {
 	page, err := readModule("docs/kill-matrix.md")
 	if err != nil {
 		t.Fatal(err)
@@ -275,8 +275,8 @@ func TestTheKillMatrixHasAllBugs(t *testing.T) {
 	}
 }
 
-// TestEveryStoryEndsWellWithoutTheBug: a story that fails by itself shows nothing.
-func TestEveryStoryEndsWellWithoutTheBug(t *testing.T) {
+// TestEveryStoryPassesWithoutItsBug: a story that fails by itself shows nothing.
+func TestEveryStoryPassesWithoutItsBug(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs a scenario for each bug")
 	for _, b := range mustAll(t) {
 		if b.Story == "" {
@@ -293,16 +293,16 @@ func TestEveryStoryEndsWellWithoutTheBug(t *testing.T) {
 	}
 }
 
-func TestAStoryStandsBeforeTheEdits(t *testing.T) {
+func TestParseStory(t *testing.T) {
 	b, err := Parse("x", "what: a\nrule: b\nsection: c\nchecker: d\nscope: raft\nstory:\n\tservers 1\n\twait 1s\n\nedit f.go\n-a\n")
 	if err != nil || b.Story != "servers 1\nwait 1s\n" || len(b.Edits) != 1 {
 		t.Errorf("%+v, %v", b, err)
 	}
 }
 
-// TestEveryRuleIsTheFirstToSeeSomeBug: a rule that never caught anything first
+// TestEveryInvariantCatchesSomeBugFirst: a rule that never caught anything first
 // proves nothing, and may be one too many. The page tells of a real run.
-func TestEveryRuleIsTheFirstToSeeSomeBug(t *testing.T) {
+func TestEveryInvariantCatchesSomeBugFirst(t *testing.T) {
 	page, err := readModule("docs/kill-matrix.md")
 	if err != nil {
 		t.Fatal(err)

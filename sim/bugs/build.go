@@ -13,18 +13,18 @@ import (
 	"time"
 )
 
-// workshop builds simulators, with a bug or without, and runs them.
-type workshop struct {
-	root  string        // of the module
-	dir   string        // for what is built; removed in the end
-	spent time.Duration // of CPU time, by what was run
+// builder builds simulators, with a bug or without, and runs them.
+type builder struct {
+	root    string        // of the module
+	dir     string        // for what is built; removed in the end
+	cpuTime time.Duration // of CPU time, by what was run
 
 	agents bool // build and run the fault tests of whole agents instead of the simulator
 }
 
-// openWorkshop finds the module that the command was started in, and makes a
+// newBuilder finds the module that the command was started in, and makes a
 // temporary directory.
-func openWorkshop(ctx context.Context) (*workshop, error) {
+func newBuilder(ctx context.Context) (*builder, error) {
 	if _, err := exec.LookPath("go"); err != nil {
 		return nil, fmt.Errorf("bugs: a bug is planted by building the simulator anew, so the go command must be on PATH: %w", err)
 	}
@@ -40,18 +40,18 @@ func openWorkshop(ctx context.Context) (*workshop, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bugs: make room for what is built: %w", err)
 	}
-	return &workshop{root: root, dir: dir}, nil
+	return &builder{root: root, dir: dir}, nil
 }
 
-func (w *workshop) close() { os.RemoveAll(w.dir) }
+func (w *builder) close() { os.RemoveAll(w.dir) }
 
 // read reads a file of the module.
-func (w *workshop) read(file string) ([]byte, error) {
+func (w *builder) read(file string) ([]byte, error) {
 	return os.ReadFile(filepath.Join(w.root, filepath.FromSlash(file)))
 }
 
 // build builds a simulator with some files in the place of the project's.
-func (w *workshop) build(ctx context.Context, name string, files map[string]string) (program, error) {
+func (w *builder) build(ctx context.Context, name string, files map[string]string) (program, error) {
 	if w.agents {
 		return w.buildTo(ctx, filepath.Join(w.dir, name), files, faultTests)
 	}
@@ -69,7 +69,7 @@ type target struct {
 var native = target{pkg: "./cmd/sim"}
 
 // buildTo is build with a place for the program to stay.
-func (w *workshop) buildTo(ctx context.Context, file string, files map[string]string, t target) (program, error) {
+func (w *builder) buildTo(ctx context.Context, file string, files map[string]string, t target) (program, error) {
 	p := program{file: file}
 	overlay, err := writeOverlay(w.dir, w.root, files)
 	if err != nil {
@@ -90,9 +90,9 @@ func (w *workshop) buildTo(ctx context.Context, file string, files map[string]st
 // program is a simulator, with the bug that it is to have, or "".
 type program struct{ file, bug string }
 
-// patience is how long one search may take. Only a bug that makes the
+// runTimeout is how long one search may take. Only a bug that makes the
 // simulator run in circles takes so long.
-const patience = 30 * time.Minute
+const runTimeout = 30 * time.Minute
 
 // errPanic is that a program came to an end in the way of Go programs with a
 // broken invariant. A bug may do that; all else says nothing about the bug.
@@ -107,8 +107,8 @@ func panicked(stderr string) bool {
 // run runs the program and returns what it wrote. That it exits with 1 is no
 // error: a rule was broken. The error is errPanic, or what kept the program
 // from running.
-func (w *workshop) run(ctx context.Context, p program, args ...string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (w *builder) run(ctx context.Context, p program, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, p.file, args...)
 	cmd.Dir = w.root
@@ -117,7 +117,7 @@ func (w *workshop) run(ctx context.Context, p program, args ...string) ([]byte, 
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if st := cmd.ProcessState; st != nil {
-		w.spent += st.UserTime() + st.SystemTime()
+		w.cpuTime += st.UserTime() + st.SystemTime()
 	}
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 1 && stderr.Len() == 0 {
@@ -142,8 +142,8 @@ type failure struct {
 	Detail  string `json:"detail"`
 }
 
-// finding is what a search came to, in the words of "sim search -json".
-type finding struct {
+// searchResult is what a search came to, in the words of "sim search -json".
+type searchResult struct {
 	Seeds      int       `json:"seeds"`
 	Events     int       `json:"events"`
 	VirtualS   float64   `json:"virtual_s"`
@@ -153,26 +153,26 @@ type finding struct {
 }
 
 // first returns the failure of the lowest seed, or nil.
-func (f *finding) first() *failure {
-	var least *failure
+func (f *searchResult) first() *failure {
+	var lowest *failure
 	for i := range f.Failures {
-		if least == nil || f.Failures[i].Seed < least.Seed {
-			least = &f.Failures[i]
+		if lowest == nil || f.Failures[i].Seed < lowest.Seed {
+			lowest = &f.Failures[i]
 		}
 	}
-	return least
+	return lowest
 }
 
 // search plays random scenarios until one fails.
-func (w *workshop) search(ctx context.Context, p program, scope string, from, seeds uint64) (finding, error) {
+func (w *builder) search(ctx context.Context, p program, scope string, from, seeds uint64) (searchResult, error) {
 	if w.agents {
 		return w.searchAgents(ctx, p, from, seeds)
 	}
 	args := []string{"search", "-json", "-from", fmt.Sprint(from), "-seeds", fmt.Sprint(seeds)}
-	if only := onlyOf(scope); only != "" {
+	if only := searchFocus(scope); only != "" {
 		args = append(args, "-only", only)
 	}
-	var f finding
+	var f searchResult
 	out, err := w.run(ctx, p, args...)
 	if err != nil {
 		return f, err
@@ -183,8 +183,8 @@ func (w *workshop) search(ctx context.Context, p program, scope string, from, se
 	return f, nil
 }
 
-// onlyOf returns what search is told for a scope; "" is everything.
-func onlyOf(scope string) string {
+// searchFocus returns what search is told for a scope; "" is everything.
+func searchFocus(scope string) string {
 	switch scope {
 	case "disk":
 		return "raft"
@@ -194,8 +194,8 @@ func onlyOf(scope string) string {
 	return scope
 }
 
-// scenarios returns the names of the scenarios that the simulator comes with.
-func (w *workshop) scenarios(ctx context.Context, p program) ([]string, error) {
+// listScenarios returns the names of the scenarios that the simulator comes with.
+func (w *builder) listScenarios(ctx context.Context, p program) ([]string, error) {
 	out, err := w.run(ctx, p, "list")
 	if err != nil {
 		return nil, err
@@ -209,8 +209,8 @@ func (w *workshop) scenarios(ctx context.Context, p program) ([]string, error) {
 	return names, nil
 }
 
-// scenario plays a scenario and returns the rule that it broke, or "".
-func (w *workshop) scenario(ctx context.Context, p program, name string, seed uint64) (string, error) {
+// runScenario plays a scenario and returns the rule that it broke, or "".
+func (w *builder) runScenario(ctx context.Context, p program, name string, seed uint64) (string, error) {
 	out, err := w.run(ctx, p, "run", name, "-seed", fmt.Sprint(seed))
 	if err != nil {
 		return "", err

@@ -10,8 +10,8 @@ import (
 )
 
 // A program that cannot run has caught nothing: only a panic is the bug's doing.
-func TestOnlyAPanicCountsAsCaught(t *testing.T) {
-	w := workshop{root: t.TempDir()}
+func TestOnlyPanicCountsAsCaught(t *testing.T) {
+	w := builder{root: t.TempDir()}
 	for name, c := range map[string]struct {
 		script string
 		panics bool
@@ -28,7 +28,7 @@ func TestOnlyAPanicCountsAsCaught(t *testing.T) {
 			}
 		}
 		var k Kill
-		err := (&hunter{workshop: &w}).seek(context.Background(), program{file: file}, 10, &k)
+		err := (&hunter{builder: &w}).searchSeeds(context.Background(), program{file: file}, 10, &k)
 		if caught := k.Rule == crashed; caught != c.panics || (err == nil) != c.panics || errors.Is(err, errPanic) {
 			t.Errorf("a program that %s: caught %v, error %v", name, caught, err)
 		}
@@ -37,11 +37,11 @@ func TestOnlyAPanicCountsAsCaught(t *testing.T) {
 
 // A story is there for one rule. If another one sees the bug first, or the story
 // ends badly without it, it shows nothing.
-func TestAStoryShowsItsBugToItsRule(t *testing.T) {
-	w := workshop{root: t.TempDir(), dir: t.TempDir()}
+func TestStoryMustViolateExpectedInvariant(t *testing.T) {
+	w := builder{root: t.TempDir(), dir: t.TempDir()}
 	file := filepath.Join(w.root, "sim")
-	breaks := "#!/bin/sh\n[ -z \"$" + Switch + "\" ] || printf '\\nFAILED the rule (a paper, 4.2): broken at 1s\\n'\n"
-	if err := os.WriteFile(file, []byte(breaks), 0o700); err != nil {
+	script := "#!/bin/sh\n[ -z \"$" + Switch + "\" ] || printf '\\nFAILED the rule (a paper, 4.2): broken at 1s\\n'\n"
+	if err := os.WriteFile(file, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -52,8 +52,8 @@ func TestAStoryShowsItsBugToItsRule(t *testing.T) {
 		{"the rule", "a bug", "without a bug"},
 	} {
 		k := Kill{Bug: Bug{Name: "b", Checker: c.checker, Story: "wait 1s\n"}}
-		h := &hunter{workshop: &w, clean: program{file, c.clean}}
-		err := h.tell(context.Background(), program{file, "b"}, &k)
+		h := &hunter{builder: &w, clean: program{file, c.clean}}
+		err := h.runStory(context.Background(), program{file, "b"}, &k)
 		if c.want == "" && (err != nil || k.ScenarioRule != "the rule") || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%+v: %v, rule %q", c, err, k.ScenarioRule)
 		}

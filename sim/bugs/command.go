@@ -42,12 +42,12 @@ func (c Command) Run(ctx context.Context, args []string) error {
 	shrink := fs.Bool("shrink", false, "shrink the first random run that each makes fail, instead of the matrix")
 	seconds := fs.Float64("seconds", 60, "with -shrink: how long each may take")
 	md := fs.String("md", "", "write the matrix to this file, as Markdown")
-	keep := fs.String("o", "", "only build the simulator with the bugs, to this file; "+Switch+" names the one that it has")
+	output := fs.String("o", "", "only build the simulator with the bugs, to this file; "+Switch+" names the one that it has")
 	if err := command.ParseOptions(fs, args); err != nil {
 		return err
 	}
-	if *keep != "" {
-		return c.keep(ctx, *dir, *keep)
+	if *output != "" {
+		return c.buildOnly(ctx, *dir, *output)
 	}
 	all, err := load(*dir)
 	if err != nil {
@@ -60,7 +60,7 @@ func (c Command) Run(ctx context.Context, args []string) error {
 		return c.shrink(ctx, all, *seeds, time.Duration(*seconds*float64(time.Second)), *asJSON)
 	}
 	m := Matrix{Limit: *seeds}
-	if err := c.hunt(ctx, all, &m, hunter{skip: !*scenarios, brief: *strict}, *asJSON); err != nil {
+	if err := c.fillMatrix(ctx, all, &m, hunter{skipScenarios: !*scenarios, stopAtFirst: *strict}, *asJSON); err != nil {
 		return err
 	}
 	if *md != "" {
@@ -91,8 +91,8 @@ func load(dir string) ([]Bug, error) {
 	return all, err
 }
 
-// keep builds the simulator with the bugs for whoever wants to look at one.
-func (c Command) keep(ctx context.Context, dir, file string) error {
+// buildOnly builds the simulator with the bugs for whoever wants to look at one.
+func (c Command) buildOnly(ctx context.Context, dir, file string) error {
 	missing, err := buildAll(ctx, dir, file, native)
 	if err != nil {
 		return err
@@ -118,29 +118,29 @@ func choose(all []Bug, only string) []Bug {
 	return chosen
 }
 
-// hunt fills the matrix, one bug after the other.
-func (c Command) hunt(ctx context.Context, all []Bug, m *Matrix, h hunter, quiet bool) error {
-	w, err := openWorkshop(ctx)
+// fillMatrix fills the matrix, one bug after the other.
+func (c Command) fillMatrix(ctx context.Context, all []Bug, m *Matrix, h hunter, quiet bool) error {
+	w, err := newBuilder(ctx)
 	if err != nil {
 		return err
 	}
 	defer w.close()
-	h.workshop = w
-	if w.agents, err = inAgents(all); err != nil {
+	h.builder = w
+	if w.agents, err = areAgentBugs(all); err != nil {
 		return err
 	}
-	h.skip = h.skip || w.agents
+	h.skipScenarios = h.skipScenarios || w.agents
 	c.progress("the code without a bug")
 	if err := h.prepare(ctx, all); err != nil {
 		return err
 	}
 	if !quiet {
-		io.WriteString(c.Out, textHead)
+		io.WriteString(c.Out, tableHeader)
 	}
 	for i, b := range all {
 		c.progress("%d of %d: %s", i+1, len(all), b.Name)
 		start := c.Now()
-		k, err := h.kill(ctx, b, m.Limit)
+		k, err := h.testBug(ctx, b, m.Limit)
 		if err != nil {
 			return fmt.Errorf("%s: %w", b.Name, err)
 		}

@@ -44,7 +44,7 @@
 // a nearer rule sees a slip first. A bug that is there for such a rule has a story
 // of its own, in which that rule is the first to see it; to plant the bug fails
 // if another one is. So each rule is the first to see some bug, which is
-// TestEveryRuleIsTheFirstToSeeSomeBug's affair.
+// TestEveryInvariantCatchesSomeBugFirst's affair.
 //
 // The bugs are also what the shrinker is measured by:
 //

@@ -11,28 +11,28 @@ import (
 
 // hunter looks for bugs, with the simulator without one at hand.
 type hunter struct {
-	*workshop
-	clean  program
-	merged program  // with a switch for each bug
-	alone  []Bug    // those that it cannot have
-	skip   bool     // the scenarios
-	brief  bool     // look no further than the first that catches a bug
-	plays  []string // those that the simulator comes with
+	*builder
+	clean         program
+	merged        program  // with a switch for each bug
+	unmerged      []Bug    // those that it cannot have
+	skipScenarios bool     // the scenarios
+	stopAtFirst   bool     // look no further than the first that catches a bug
+	scenarioNames []string // those that the simulator comes with
 }
 
 // prepare builds the simulator without a bug, which must pass: its scenarios,
 // and some seeds of each scope of the bugs.
 func (h *hunter) prepare(ctx context.Context, all []Bug) (err error) {
-	if err := h.programs(ctx, all); err != nil {
+	if err := h.buildPrograms(ctx, all); err != nil {
 		return err
 	}
-	if !h.skip {
-		if h.plays, err = h.scenarios(ctx, h.clean); err != nil {
+	if !h.skipScenarios {
+		if h.scenarioNames, err = h.listScenarios(ctx, h.clean); err != nil {
 			return err
 		}
 	}
-	for _, name := range h.plays {
-		rule, err := h.scenario(ctx, h.clean, name, 1)
+	for _, name := range h.scenarioNames {
+		rule, err := h.runScenario(ctx, h.clean, name, 1)
 		if err != nil {
 			return fmt.Errorf("bugs: run scenario %s without a planted bug: %w", name, err)
 		}
@@ -42,9 +42,9 @@ func (h *hunter) prepare(ctx context.Context, all []Bug) (err error) {
 	}
 	done := map[string]bool{}
 	for _, b := range all {
-		if only := onlyOf(b.Scope); !done[only] && !h.agents { // those seeds are slow, and CI runs them
+		if only := searchFocus(b.Scope); !done[only] && !h.agents { // those seeds are slow, and CI runs them
 			done[only] = true
-			if err := h.passes(ctx, b.Scope, 1, cleanSeeds); err != nil {
+			if err := h.checkClean(ctx, b.Scope, 1, cleanSeeds); err != nil {
 				return err
 			}
 		}
@@ -52,23 +52,23 @@ func (h *hunter) prepare(ctx context.Context, all []Bug) (err error) {
 	return nil
 }
 
-// programs builds the simulator without a bug, and the one with a switch for
+// buildPrograms builds the simulator without a bug, and the one with a switch for
 // each.
-func (h *hunter) programs(ctx context.Context, all []Bug) (err error) {
+func (h *hunter) buildPrograms(ctx context.Context, all []Bug) (err error) {
 	if h.clean, err = h.build(ctx, "sim", nil); err != nil {
 		return err
 	}
-	files, alone, err := merge(all, h.read)
+	files, unmerged, err := merge(all, h.read)
 	if err != nil {
 		return err
 	}
-	h.alone = alone
+	h.unmerged = unmerged
 	h.merged, err = h.build(ctx, "sim-merged", files)
 	return err
 }
 
-// passes returns an error unless the code without a bug plays the seeds well.
-func (h *hunter) passes(ctx context.Context, scope string, from, seeds uint64) error {
+// checkClean returns an error unless the code without a bug plays the seeds well.
+func (h *hunter) checkClean(ctx context.Context, scope string, from, seeds uint64) error {
 	f, err := h.search(ctx, h.clean, scope, from, seeds)
 	if err != nil {
 		return err
@@ -79,36 +79,36 @@ func (h *hunter) passes(ctx context.Context, scope string, from, seeds uint64) e
 	return nil
 }
 
-// kill plants a bug and looks who catches it.
-func (h *hunter) kill(ctx context.Context, b Bug, limit uint64) (Kill, error) {
-	k := Kill{Bug: b, Played: !h.skip}
-	program, err := h.with(ctx, b)
+// testBug plants a bug and looks who catches it.
+func (h *hunter) testBug(ctx context.Context, b Bug, limit uint64) (Kill, error) {
+	k := Kill{Bug: b, Played: !h.skipScenarios}
+	program, err := h.programWith(ctx, b)
 	if err != nil {
 		return k, err
 	}
-	if err := h.tell(ctx, program, &k); err != nil || h.brief && k.Scenario != "" {
+	if err := h.runStory(ctx, program, &k); err != nil || h.stopAtFirst && k.Scenario != "" {
 		return k, err
 	}
 	seeds := limit
-	if h.brief {
+	if h.stopAtFirst {
 		seeds = min(limit, 60) // then all scenarios are sooner played than the other seeds
 	}
-	if err := h.seek(ctx, program, seeds, &k); err != nil || h.brief && k.Seeds > 0 {
+	if err := h.searchSeeds(ctx, program, seeds, &k); err != nil || h.stopAtFirst && k.Seeds > 0 {
 		k.Played = k.Scenario != ""
 		return k, err
 	}
 	if k.Scenario != "" {
 		return k, nil
 	}
-	if err := h.play(ctx, program, &k); err != nil || k.Scenario != "" || seeds == limit {
+	if err := h.runScenarios(ctx, program, &k); err != nil || k.Scenario != "" || seeds == limit {
 		return k, err
 	}
-	return k, h.seek(ctx, program, limit, &k)
+	return k, h.searchSeeds(ctx, program, limit, &k)
 }
 
-// tell plays the story of a bug that has one: the code without the bug plays it
+// runStory plays the story of a bug that has one: the code without the bug plays it
 // well, and the rule that is to see the bug is the first that does.
-func (h *hunter) tell(ctx context.Context, program program, k *Kill) error {
+func (h *hunter) runStory(ctx context.Context, program program, k *Kill) error {
 	b := k.Bug
 	if b.Story == "" {
 		return nil
@@ -117,14 +117,14 @@ func (h *hunter) tell(ctx context.Context, program program, k *Kill) error {
 	if err := os.WriteFile(file, []byte(b.Story), 0o600); err != nil {
 		return fmt.Errorf("bugs: write the story: %w", err)
 	}
-	rule, err := h.scenario(ctx, h.clean, file, 1)
+	rule, err := h.runScenario(ctx, h.clean, file, 1)
 	if err != nil {
 		return err
 	}
 	if rule != "" {
 		return fmt.Errorf("bugs: the code without a bug breaks %q in the story of %s", rule, b.Name)
 	}
-	if rule, err = h.scenario(ctx, program, file, 1); err != nil {
+	if rule, err = h.runScenario(ctx, program, file, 1); err != nil {
 		return err
 	}
 	if rule != b.Checker {
@@ -137,10 +137,10 @@ func (h *hunter) tell(ctx context.Context, program program, k *Kill) error {
 // ownStory stands for the name of a scenario where a bug's own story showed it.
 const ownStory = "its story"
 
-// play plays the scenarios until one sees the bug.
-func (h *hunter) play(ctx context.Context, program program, k *Kill) error {
-	for _, name := range h.plays {
-		rule, err := h.scenario(ctx, program, name, 1)
+// runScenarios plays the scenarios until one sees the bug.
+func (h *hunter) runScenarios(ctx context.Context, program program, k *Kill) error {
+	for _, name := range h.scenarioNames {
+		rule, err := h.runScenario(ctx, program, name, 1)
 		switch {
 		case errors.Is(err, errPanic):
 			rule = crashed
@@ -155,8 +155,8 @@ func (h *hunter) play(ctx context.Context, program program, k *Kill) error {
 	return nil
 }
 
-// seek plays seeds until one fails that the code without the bug plays well.
-func (h *hunter) seek(ctx context.Context, program program, limit uint64, k *Kill) error {
+// searchSeeds plays seeds until one fails that the code without the bug plays well.
+func (h *hunter) searchSeeds(ctx context.Context, program program, limit uint64, k *Kill) error {
 	for from := uint64(1); from <= limit; {
 		f, err := h.search(ctx, program, k.Bug.Scope, from, limit-from+1)
 		if err != nil && !errors.Is(err, errPanic) {
@@ -185,9 +185,9 @@ func (h *hunter) seek(ctx context.Context, program program, limit uint64, k *Kil
 	return nil
 }
 
-// with returns a simulator that has the bug.
-func (h *hunter) with(ctx context.Context, b Bug) (program, error) {
-	if !slices.ContainsFunc(h.alone, func(a Bug) bool { return a.Name == b.Name }) {
+// programWith returns a simulator that has the bug.
+func (h *hunter) programWith(ctx context.Context, b Bug) (program, error) {
+	if !slices.ContainsFunc(h.unmerged, func(a Bug) bool { return a.Name == b.Name }) {
 		return program{h.merged.file, b.Name}, nil
 	}
 	files, err := b.Plant(h.read)

@@ -63,7 +63,7 @@ func (m Matrix) Summary() string {
 	return fmt.Sprintf("killed %d of %d, median %d seeds", n, len(m.Kills), median)
 }
 
-const textHead = "bug                               section                       seeds  virtual s  time     caught by; by scenario\n"
+const tableHeader = "bug                               section                       seeds  virtual s  time     caught by; by scenario\n"
 
 // text returns the line of a bug.
 func (k Kill) text() string {
@@ -94,9 +94,9 @@ func (k Kill) byScenario() string {
 	return k.Scenario
 }
 
-// bugsOf returns, by rule, the bugs that it was the first to see: in the search,
+// bugsByRule returns, by rule, the bugs that it was the first to see: in the search,
 // or in a scenario or the bug's own story.
-func (m Matrix) bugsOf() map[string][]string {
+func (m Matrix) bugsByRule() map[string][]string {
 	by := map[string][]string{}
 	for _, k := range m.Kills {
 		if k.Seeds > 0 {
@@ -113,7 +113,7 @@ func (m Matrix) bugsOf() map[string][]string {
 func (m Matrix) Checkers() string {
 	var b strings.Builder
 	b.WriteString("\nrule: the bugs that it caught\n")
-	by := m.bugsOf()
+	by := m.bugsByRule()
 	for _, rule := range slices.Sorted(maps.Keys(by)) {
 		fmt.Fprintf(&b, "%s: %s\n", rule, strings.Join(by[rule], ", "))
 	}
@@ -150,15 +150,15 @@ Of %d known bugs, random search caught %d within %d seeds, in a median of %d.
 		}
 	}
 	b.WriteString("\n## What each checker caught\n\n| rule | bugs |\n|---|---|\n")
-	by := m.bugsOf()
+	by := m.bugsByRule()
 	for _, rule := range slices.Sorted(maps.Keys(by)) {
 		fmt.Fprintf(&b, "| %s | %s |\n", rule, strings.Join(by[rule], ", "))
 	}
-	head := "\nThese caught nothing in this run, so it does not show what they are worth:\n\n"
+	intro := "\nThese caught nothing in this run, so it does not show what they are worth:\n\n"
 	for _, r := range sim.Rules() {
 		if by[r.Name] == nil {
-			fmt.Fprintf(&b, "%s- %s (%s)\n", head, r.Name, r.File)
-			head = ""
+			fmt.Fprintf(&b, "%s- %s (%s)\n", intro, r.Name, r.File)
+			intro = ""
 		}
 	}
 	return b.String()

@@ -28,7 +28,7 @@ const Switch = "PRAETOR_PLANTED"
 // The result has the changed files, by their names in the module, with one more
 // for each package, which holds the switch; and the bugs that cannot be merged,
 // because they change more than the bodies of functions.
-func merge(all []Bug, read func(file string) ([]byte, error)) (files map[string]string, alone []Bug, err error) {
+func merge(all []Bug, read func(file string) ([]byte, error)) (files map[string]string, unmerged []Bug, err error) {
 	m := merger{read: read, sources: map[string]*source{}}
 	for i, b := range all {
 		ok, err := m.add(i, b)
@@ -36,7 +36,7 @@ func merge(all []Bug, read func(file string) ([]byte, error)) (files map[string]
 			return nil, nil, err
 		}
 		if !ok {
-			alone = append(alone, b)
+			unmerged = append(unmerged, b)
 		}
 	}
 	files = map[string]string{}
@@ -48,7 +48,7 @@ func merge(all []Bug, read func(file string) ([]byte, error)) (files map[string]
 		dir := path.Dir(file)
 		files[dir+"/planted_bug.go"] = fmt.Sprintf("package %s\n\nimport \"os\"\n\nvar planted = os.Getenv(%q)\n", s.pkg, Switch)
 	}
-	return files, alone, nil
+	return files, unmerged, nil
 }
 
 type merger struct {
@@ -58,19 +58,19 @@ type merger struct {
 
 // source is a file and what the bugs change in it.
 type source struct {
-	text    string
-	pkg     string
-	frame   string // the text without the functions
-	funcs   map[string]function
-	changes []change
+	text     string
+	pkg      string
+	skeleton string // the text without the functions
+	funcs    map[string]function
+	changes  []change
 }
 
 // function is where a function stands in its file.
 type function struct {
 	decl       *ast.FuncDecl
 	start, end int
-	name       int // where its name ends
-	body       int // behind the brace that begins its body
+	nameEnd    int // where its name ends
+	bodyStart  int // behind the brace that begins its body
 }
 
 // change is text that comes in at a place.
@@ -92,7 +92,7 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 			return false, err
 		}
 		p, err := parseSource(file, text)
-		if err != nil || p.frame != s.frame {
+		if err != nil || p.skeleton != s.skeleton {
 			return false, nil
 		}
 		for name, f := range s.funcs {
@@ -106,8 +106,8 @@ func (m *merger) add(number int, b Bug) (bool, error) {
 				return false, nil
 			}
 			pending[s] = append(pending[s],
-				change{f.body, fmt.Sprintf("\n\tif planted == %q {\n\t\t%s\n\t}\n", b.Name, call)},
-				change{len(s.text), "\n" + p.text[g.start:g.name] + suffix + p.text[g.name:g.end] + "\n"})
+				change{f.bodyStart, fmt.Sprintf("\n\tif planted == %q {\n\t\t%s\n\t}\n", b.Name, call)},
+				change{len(s.text), "\n" + p.text[g.start:g.nameEnd] + suffix + p.text[g.nameEnd:g.end] + "\n"})
 		}
 	}
 	for s, changes := range pending {
@@ -145,17 +145,17 @@ func parseSource(file, text string) (*source, error) {
 		if !ok || f.Body == nil {
 			continue
 		}
-		g := function{decl: f, start: at(f.Pos()), end: at(f.End()), name: at(f.Name.End()), body: at(f.Body.Lbrace) + 1}
-		s.funcs[text[g.start:g.name]] = g // with the receiver
-		s.frame += text[last:g.start] + text[g.start:g.name]
+		g := function{decl: f, start: at(f.Pos()), end: at(f.End()), nameEnd: at(f.Name.End()), bodyStart: at(f.Body.Lbrace) + 1}
+		s.funcs[text[g.start:g.nameEnd]] = g // with the receiver
+		s.skeleton += text[last:g.start] + text[g.start:g.nameEnd]
 		last = g.end
 	}
-	s.frame += text[last:]
+	s.skeleton += text[last:]
 	return s, nil
 }
 
 // signature returns what is between the function's name and its body.
-func (f function) signature(s *source) string { return s.text[f.name:f.body] }
+func (f function) signature(s *source) string { return s.text[f.nameEnd:f.bodyStart] }
 
 // call returns the statement that calls the function's other form with its own
 // arguments; ok is false if one of them has no name.

@@ -7,9 +7,9 @@ import (
 	"praetor/sim/shrink"
 )
 
-// TestTheShareIsOfThoseThatKeepAllBounds: and that show the bug, and not what
+// TestShrinkSummaryCountsFailuresWithinLimits: and that show the bug, and not what
 // the code does without it as well.
-func TestTheShareIsOfThoseThatKeepAllBounds(t *testing.T) {
+func TestShrinkSummaryCountsFailuresWithinLimits(t *testing.T) {
 	small := shrink.Shrunk{Seed: 7, Size: shrink.Size{Faults: 5, Nodes: 3, Requests: 10}, Story: 12, WallS: 60}
 	with := func(change func(s *Shrunk)) Shrunk {
 		s := Shrunk{Bug: "b", Shrunk: small, CPUS: 2}
@@ -26,7 +26,7 @@ func TestTheShareIsOfThoseThatKeepAllBounds(t *testing.T) {
 	}
 	want := []string{"", "faults", "nodes", "requests", "s", "fails without it, too"}
 	for i, s := range all {
-		if got := strings.Join(s.beyond(), ", "); got != want[i] {
+		if got := strings.Join(s.exceeded(), ", "); got != want[i] {
 			t.Errorf("%d: beyond %q, want %q", i, got, want[i])
 		}
 		if text := s.text(); !strings.HasSuffix(text, "  "+want[i]+"\n") {

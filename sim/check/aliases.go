@@ -16,35 +16,35 @@ type aliases struct{ World }
 // Sampled looks at all aliases of an agent.
 func (c *aliases) Sampled(a Agent) {
 	checks := a.Checks()
-	for _, k := range checks {
-		if !isAlias(k) {
+	for _, chk := range checks {
+		if !isAlias(chk) {
 			continue
 		}
-		target, want := k.Definition.Probe.Target, catalog.Critical
+		target, want := chk.Definition.Probe.Target, catalog.Critical
 		if target == "" || slices.ContainsFunc(a.Services(), func(s local.ServiceState) bool { return s.Service.ID == target }) {
 			want = catalog.Passing
 		}
 		for _, other := range checks {
-			if !isAlias(other) && counts(other, target) && want != catalog.Critical && other.Check.Status != catalog.Passing {
+			if !isAlias(other) && affectsInstance(other, target) && want != catalog.Critical && other.Check.Status != catalog.Passing {
 				want = other.Check.Status
 			}
 		}
-		if k.Check.Status != want {
-			c.Fail(ruleAlias, on(a.Host()), "%s follows %s and must be %s, but the agent has %s", k.Check.CheckID, target, want, listText(checkTexts(checks)))
+		if chk.Check.Status != want {
+			c.Fail(ruleAlias, hostNames(a.Host()), "%s follows %s and must be %s, but the agent has %s", chk.Check.CheckID, target, want, formatList(describeChecks(checks)))
 		}
 	}
 }
 
 func isAlias(k local.CheckState) bool { return k.Definition.Probe.Kind == local.KindAlias }
 
-// counts reports whether a check counts for the health of an instance.
-func counts(k local.CheckState, instance string) bool {
+// affectsInstance reports whether a check counts for the health of an instance.
+func affectsInstance(k local.CheckState, instance string) bool {
 	return k.Check.ServiceID == "" || k.Check.ServiceID == instance
 }
 
-// aliased reports whether an alias counts for the health of the instance. It may then be
+// hasAliasCheck reports whether an alias counts for the health of the instance. It may then be
 // critical although the instance itself is well.
-func (i *Instance) aliased() bool {
+func (i *Instance) hasAliasCheck() bool {
 	a := i.Host.Agent()
-	return a != nil && slices.ContainsFunc(a.Checks(), func(k local.CheckState) bool { return isAlias(k) && counts(k, i.Definition.Spec.ID) })
+	return a != nil && slices.ContainsFunc(a.Checks(), func(k local.CheckState) bool { return isAlias(k) && affectsInstance(k, i.Definition.Spec.ID) })
 }

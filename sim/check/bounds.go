@@ -11,7 +11,7 @@ import (
 // are wide: a run that needs them all is no failure, one that would never get there is.
 const (
 	// BoundFound: servers that start ask those that they knew for the members, for
-	// up to 10 s each, and a host that has moved is found by its name joinLast
+	// up to 10 s each, and a host that has moved is found by its name maxJoinBackoff
 	// after that. Where every server knows an address of every other that works,
 	// this time is not given.
 	BoundFound = 60 * time.Second
@@ -27,7 +27,7 @@ const (
 
 	// BoundGossip: a member that all took for dead is looked for every 30 s, by one
 	// of them; a server that starts asks those that it knew one after the other,
-	// for 10 s each, and waits for up to joinLast between two rounds. Where several
+	// for 10 s each, and waits for up to maxJoinBackoff between two rounds. Where several
 	// are taken for dead it is one of them, drawn at random, so that it takes so
 	// many times as long.
 	BoundGossip = 240 * time.Second

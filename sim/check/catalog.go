@@ -12,11 +12,11 @@ import (
 )
 
 var (
-	ruleAgrees = NewRule("the catalog agrees with gossip", "praetor, reconciliation",
+	ruleCatalogMatchesGossip = NewRule("the catalog agrees with gossip", "praetor, reconciliation",
 		"The leader writes what gossip knows of each member into the catalog, until the two agree.")
-	ruleStays = NewRule("a node that has not left stays in the catalog", "praetor, reconciliation",
+	ruleNodeStays = NewRule("a node that has not left stays in the catalog", "praetor, reconciliation",
 		"A node that failed is critical, with all that is on it, until it comes back or leaves or is taken out by somebody.")
-	ruleCritical = NewRule("whom gossip has given up is critical in the catalog", "praetor, reconciliation",
+	ruleFailedIsCritical = NewRule("whom gossip has given up is critical in the catalog", "praetor, reconciliation",
 		"A leader writes at once into the catalog that a member has failed.")
 )
 
@@ -43,8 +43,8 @@ func (c *nodes) Applied(_ Agent, v *state.View) {
 // somebody asked for it. One that has failed stays, critical, with all that is on it,
 // since it may come back.
 func (c *nodes) Committed(a Agent, e raft.Entry, _ *state.View) {
-	const store = 2 // package server's
-	if e.Kind != raft.EntryCommand || len(e.Data) < commandHeader+2 || e.Data[1] != store || e.Data[commandHeader+1] != byte(catalog.OpDeregister) {
+	const catalogStore = 2 // package server's
+	if e.Kind != raft.EntryCommand || len(e.Data) < commandHeader+2 || e.Data[1] != catalogStore || e.Data[commandHeader+1] != byte(catalog.OpDeregister) {
 		return
 	}
 	cmd, err := catalog.DecodeCommand(e.Data[commandHeader:])
@@ -52,47 +52,47 @@ func (c *nodes) Committed(a Agent, e raft.Entry, _ *state.View) {
 		return
 	}
 	name := cmd.Deregistration.Node
-	if h := hostNamed(c, name); h != nil && !h.Leaving() && !c.leftLately(h) && !c.Expelled(name) && !forgettable(c, h) {
-		c.Fail(ruleStays, on(a.Host(), h), "%s is taken out at index %d", name, e.Index)
+	if h := hostNamed(c, name); h != nil && !h.Leaving() && !c.rejoinedRecently(h) && !c.Expelled(name) && !mayBeReaped(c, h) {
+		c.Fail(ruleNodeStays, hostNames(a.Host(), h), "%s is taken out at index %d", name, e.Index)
 	}
 }
 
-// forgettable reports whether a host has been down for so long that gossip may have
+// mayBeReaped reports whether a host has been down for so long that gossip may have
 // forgotten it.
-func forgettable(w World, h Host) bool {
+func mayBeReaped(w World, h Host) bool {
 	return h.Agent() == nil && slices.ContainsFunc(servers(w), func(a Agent) bool { return w.Now()-h.Changed() > a.Gossip().ReapAfter*7/8 })
 }
 
-// leftLately reports whether an agent that is back had left not long ago: the order to
+// rejoinedRecently reports whether an agent that is back had left not long ago: the order to
 // take it out may be on its way.
-func (c *nodes) leftLately(h Host) bool {
+func (c *nodes) rejoinedRecently(h Host) bool {
 	return h.Returned() > 0 && c.Now()-h.Returned() < BoundCatalog
 }
 
 // News compares the catalog with gossip some time after a leader has heard that a member
 // failed, unless a fault comes in between. The deadline moves while the leader is isolated.
-func (c *nodes) News(a Agent, about Host, e swim.Event) {
+func (c *nodes) News(a Agent, subject Host, e swim.Event) {
 	if e.Kind != swim.Failed || a.Server() == nil || !a.Server().Status().Leading {
 		return
 	}
-	heard := c.Now()
-	due := heard + boundReconcile
+	notifiedAt := c.Now()
+	deadline := notifiedAt + boundReconcile
 	var poll func()
 	poll = func() {
-		m, known := a.Member(about.Name())
-		if c.Disturbed() > heard || !a.Server().Status().Leading || !known || m.State != swim.Dead || m.Incarnation != e.Member.Incarnation {
+		m, known := a.Member(subject.Name())
+		if c.Disturbed() > notifiedAt || !a.Server().Status().Leading || !known || m.State != swim.Dead || m.Incarnation != e.Member.Incarnation {
 			return
 		}
 		if c.isolated(a) {
-			due = c.Now() + pollIsolation + server.NewcomerGrace + boundReconcile
+			deadline = c.Now() + pollIsolation + server.StartupGrace + boundReconcile
 		}
-		switch got := Health(a.Server().View(), about.Name()); {
+		switch got := Health(a.Server().View(), subject.Name()); {
 		case got != catalog.Passing:
-		case c.Now() < due:
+		case c.Now() < deadline:
 			a.Later(pollIsolation, poll)
 		default:
-			c.Fail(ruleCritical, on(a.Host(), about),
-				"%s has heard at %.6fs that %s failed, but its catalog says that it is %s", a.Host().Name(), heard.Seconds(), about.Name(), got)
+			c.Fail(ruleFailedIsCritical, hostNames(a.Host(), subject),
+				"%s has heard at %.6fs that %s failed, but its catalog says that it is %s", a.Host().Name(), notifiedAt.Seconds(), subject.Name(), got)
 		}
 	}
 	poll()
@@ -103,11 +103,11 @@ const pollIsolation = time.Second
 
 // isolated reports whether a leader's gossip is wrong about most of the other voters
 // that run. Such a leader must not trust it about any node, until gossip has recovered
-// and server.NewcomerGrace has passed at the most.
+// and server.StartupGrace has passed at the most.
 func (c *nodes) isolated(a Agent) bool {
 	running, unseen := 0, 0
 	for _, p := range a.Server().Status().Config.Voters {
-		h := hostWith(c, p.ID)
+		h := hostByID(c, p.ID)
 		if h == nil || h == a.Host() || h.Agent() == nil {
 			continue
 		}
@@ -131,21 +131,21 @@ func (c *nodes) Quiet() {
 			if other.Pool() != h.Pool() || other.Starts() == 0 {
 				continue
 			}
-			if _, met := a.Member(other.Name()); !met && a.Now() < server.NewcomerGrace+time.Second {
+			if _, known := a.Member(other.Name()); !known && a.Now() < server.StartupGrace+time.Second {
 				continue // it may be that they only have to meet
 			}
-			listed := i < len(c.listed) && c.listed[i] && !forgettable(c, other) && !other.Leaving()
-			if got := Health(a.Server().View(), other.Name()); !mayBe(other, got, listed) && !c.Early(ruleAgrees, boundRejoin) {
-				c.Fail(ruleAgrees, on(h, other), "serfHealth of %s is %s, which it is not", other.Name(), got)
+			listed := i < len(c.listed) && c.listed[i] && !mayBeReaped(c, other) && !other.Leaving()
+			if got := Health(a.Server().View(), other.Name()); !validStatus(other, got, listed) && !c.Early(ruleCatalogMatchesGossip, boundRejoin) {
+				c.Fail(ruleCatalogMatchesGossip, hostNames(h, other), "serfHealth of %s is %s, which it is not", other.Name(), got)
 			}
 		}
 	}
 }
 
-// mayBe reports whether a status is right for a host. One that left in good order is
+// validStatus reports whether a status is right for a host. One that left in good order is
 // gone, or has failed if nobody was there to hear it leave. One that failed before any
 // leader had met it is not there.
-func mayBe(h Host, status string, listed bool) bool {
+func validStatus(h Host, status string, listed bool) bool {
 	switch {
 	case h.Left():
 		return status == Absent || status == catalog.Critical

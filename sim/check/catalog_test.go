@@ -69,7 +69,7 @@ func (fakeServer) Status() *server.Status {
 
 // A leader whose gossip shows its only running follower as dead rightly delays writing
 // a failure. It must still write it once gossip has recovered.
-func TestFailureIsDueOnlyAfterTheLeadersIsolation(t *testing.T) {
+func TestLeaderIsolationExtendsReconcileDeadline(t *testing.T) {
 	m := state.NewMachine()
 	if _, _, err := m.Apply([]state.Entry{{Index: 1, Term: 1, Command: state.RegisterCommand(catalog.Registration{
 		Node:   catalog.Node{Node: "n2", Address: "10.0.0.2"},
@@ -79,7 +79,7 @@ func TestFailureIsDueOnlyAfterTheLeadersIsolation(t *testing.T) {
 	}
 	for isolation, want := range map[time.Duration]time.Duration{
 		0:               boundReconcile,
-		8 * time.Second: 8*time.Second + server.NewcomerGrace + boundReconcile,
+		8 * time.Second: 8*time.Second + server.StartupGrace + boundReconcile,
 	} {
 		w := new(fakeWorld)
 		leader := &fakeLeader{world: w, server: fakeServer{view: m.View}, n1Alive: isolation}

@@ -49,8 +49,8 @@ type observers struct {
 		Gossiped(a Agent, packets []swim.Packet)
 	}
 	// Gossip has told an agent something about a host.
-	news []interface {
-		News(a Agent, about Host, e swim.Event)
+	memberEvent []interface {
+		News(a Agent, subject Host, e swim.Event)
 	}
 	// An agent has done what was due, and sampleEvery has passed since its last sample.
 	// This is for comparisons that cost too much to make after each event.
@@ -65,23 +65,23 @@ type observers struct {
 
 // add lets a checker hear of the events for which it has a method.
 func (o *observers) add(checker any) {
-	join(&o.started, checker)
-	join(&o.received, checker)
-	join(&o.writes, checker)
-	join(&o.saves, checker)
-	join(&o.sends, checker)
-	join(&o.after, checker)
-	join(&o.applied, checker)
-	join(&o.committed, checker)
-	join(&o.gossiped, checker)
-	join(&o.news, checker)
-	join(&o.sampled, checker)
-	join(&o.begun, checker)
-	join(&o.answered, checker)
-	join(&o.quiet, checker)
+	subscribe(&o.started, checker)
+	subscribe(&o.received, checker)
+	subscribe(&o.writes, checker)
+	subscribe(&o.saves, checker)
+	subscribe(&o.sends, checker)
+	subscribe(&o.after, checker)
+	subscribe(&o.applied, checker)
+	subscribe(&o.committed, checker)
+	subscribe(&o.gossiped, checker)
+	subscribe(&o.memberEvent, checker)
+	subscribe(&o.sampled, checker)
+	subscribe(&o.begun, checker)
+	subscribe(&o.answered, checker)
+	subscribe(&o.quiet, checker)
 }
 
-func join[T any](list *[]T, checker any) {
+func subscribe[T any](list *[]T, checker any) {
 	if t, ok := checker.(T); ok {
 		*list = append(*list, t)
 	}
@@ -98,12 +98,12 @@ type Checkers struct {
 	Stores       *stores
 	Watches      *watches
 	Transactions *transactions
-	Answers      *answers
+	Answers      *responses
 	Sessions     *sessions
 	UserEvents   *userEvents
 	Services     *services
 	Discovery    *discovery
-	Homes        *homes
+	Homes        *clientClusters
 	Liveness     *liveness
 	Datacenters  *datacenters
 
@@ -118,7 +118,7 @@ type Checkers struct {
 	claims          *claims // nil unless the run is strict, as the next two are
 	periods         *periods
 	barriers        *barriers
-	rumours         *rumours
+	updates         *updates
 	samples         perAgent[time.Duration] // when the next one is due
 	linearizability *linearizability
 	views           perAgent[*state.View] // the last of each server
@@ -141,15 +141,15 @@ func New(w World) *Checkers {
 	c.Liveness = &liveness{World: w, gossip: c.gossip}
 	c.deaths = &deaths{World: w, gossip: c.gossip}
 	c.probes = &probes{World: w, deaths: c.deaths}
-	c.rumours = &rumours{World: w}
+	c.updates = &updates{World: w}
 	c.linearizability = &linearizability{World: w, history: &c.History}
 	c.Watches = &watches{World: w, log: c.log, writes: c.writes}
 	c.Transactions = &transactions{w}
-	c.Answers = &answers{World: w}
+	c.Answers = &responses{World: w}
 	c.UserEvents = &userEvents{World: w}
 	c.Services = &services{World: w}
 	c.Discovery = &discovery{w}
-	c.Homes = &homes{World: w, disks: c.disks}
+	c.Homes = &clientClusters{World: w, disks: c.disks}
 	c.Datacenters = &datacenters{w}
 	leaders := &leaders{World: w, disks: c.disks}
 
@@ -158,7 +158,7 @@ func New(w World) *Checkers {
 	for _, checker := range []any{
 		&overwrites{w, c.disks},
 		c.disks,
-		&promises{w, c.disks},
+		&durability{w, c.disks},
 		leaders,
 		&commits{World: w, disks: c.disks, leaders: leaders, log: c.log},
 		&members{World: w, disks: c.disks},
@@ -184,7 +184,7 @@ func New(w World) *Checkers {
 		c.UserEvents,
 		c.Discovery,
 		c.Datacenters,
-		c.rumours,
+		c.updates,
 		&summaries{w},
 		&aliases{w},
 		&delays{World: w},
@@ -207,7 +207,7 @@ func (c *Checkers) Strict() {
 		c.Registry,
 		&messages{World: w, disks: c.disks, log: c.log},
 		&leases{World: w},
-		&upkeep{World: w, disks: c.disks},
+		&maintenance{World: w, disks: c.disks},
 	} {
 		c.add(checker)
 	}
@@ -235,14 +235,14 @@ func (c *Checkers) MayStart(h Host, stored raft.Stored) bool {
 // Withdrawn is told that a server is answered that it is out of the cluster, and may go.
 func (c *Checkers) Withdrawn(a Agent) {
 	if c.IsStrict() {
-		c.log.withdrawn(a)
+		c.log.checkRemoved(a)
 	}
 }
 
 // Replies is told with what an agent answers an exchange of gossip.
 func (c *Checkers) Replies(a Agent, reply []byte) {
 	if c.IsStrict() {
-		c.claims.replies(a, reply)
+		c.claims.checkReply(a, reply)
 	}
 }
 
@@ -250,7 +250,7 @@ func (c *Checkers) Replies(a Agent, reply []byte) {
 // the moment at which the server lets the read go ahead, or fails it.
 func (c *Checkers) Reads(a Agent, mode state.ReadMode) func(error) {
 	if c.IsStrict() {
-		return c.barriers.begun(a, mode)
+		return c.barriers.startRead(a, mode)
 	}
 	return func(error) {}
 }
@@ -318,12 +318,12 @@ func (c *Checkers) After(a Agent) {
 func (c *Checkers) Gossips(a Agent, cause Cause, from netip.AddrPort, message []byte) {
 	*c.deaths.causes.of(a) = cause
 	if message != nil {
-		c.probes.hears(a, from, message)
-		c.rumours.hears(a, message)
+		c.probes.onMessage(a, from, message)
+		c.updates.onMessage(a, message)
 	}
 	if message != nil && c.IsStrict() {
-		c.claims.hears(a, cause, message)
-		c.periods.hears(a, cause, from, message)
+		c.claims.onMessage(a, cause, message)
+		c.periods.onMessage(a, cause, from, message)
 	}
 }
 
@@ -338,10 +338,10 @@ func (c *Checkers) Gossiped(a Agent, packets []swim.Packet) {
 func (c *Checkers) News(a Agent, events []swim.Event) {
 	for _, e := range events {
 		if h := hostNamed(c.World, e.Member.Name); h != nil && e.Kind != swim.Conflict {
-			for _, o := range c.news {
+			for _, o := range c.memberEvent {
 				o.News(a, h, e)
 			}
-			c.gossip.remember(a, e)
+			c.gossip.record(a, e)
 		}
 	}
 	*c.deaths.causes.of(a) = Other
@@ -398,7 +398,7 @@ func (c *Checkers) Answered(op *history.Op, a Agent) {
 }
 
 // Restores is told that a command will restore a backup, to the same effect as some writes.
-func (c *Checkers) Restores(ops []*history.Op, command []byte) { c.writes.restoring(ops, command) }
+func (c *Checkers) Restores(ops []*history.Op, command []byte) { c.writes.expectRestore(ops, command) }
 
 // Quiet is told that the faults are over and that enough time has passed.
 func (c *Checkers) Quiet() {
@@ -415,23 +415,23 @@ func (c *Checkers) End() {
 }
 
 // perAgent is what a checker remembers of each agent for as long as it runs.
-type perAgent[T any] struct{ list []lifetime[T] } // by number of the host
+type perAgent[T any] struct{ list []agentSlot[T] } // by number of the host
 
-type lifetime[T any] struct {
+type agentSlot[T any] struct {
 	life  int
-	facts *T
+	value *T
 }
 
 // of returns what is remembered of an agent; of a new one, that is nothing.
 func (m *perAgent[T]) of(a Agent) *T {
 	n := a.Host().Num()
 	for len(m.list) <= n {
-		m.list = append(m.list, lifetime[T]{})
+		m.list = append(m.list, agentSlot[T]{})
 	}
-	if l := &m.list[n]; l.facts == nil || l.life != a.Life() {
-		*l = lifetime[T]{a.Life(), new(T)}
+	if l := &m.list[n]; l.value == nil || l.life != a.Life() {
+		*l = agentSlot[T]{a.Life(), new(T)}
 	}
-	return m.list[n].facts
+	return m.list[n].value
 }
 
 // perCluster is what a checker remembers of each cluster.
@@ -439,13 +439,13 @@ type perCluster[T any] map[raft.ClusterID]*T
 
 // of returns what is remembered of a cluster.
 func (m *perCluster[T]) of(id raft.ClusterID) *T {
-	facts := (*m)[id]
-	if facts == nil {
+	value := (*m)[id]
+	if value == nil {
 		if *m == nil {
 			*m = perCluster[T]{}
 		}
-		facts = new(T)
-		(*m)[id] = facts
+		value = new(T)
+		(*m)[id] = value
 	}
-	return facts
+	return value
 }

@@ -7,11 +7,11 @@ import (
 )
 
 var (
-	ruleGrows = NewRule("commitment only grows", "raft figure 2",
+	ruleCommitMonotonic = NewRule("commitment only grows", "raft figure 2",
 		"As long as a server runs, its commit index and its applied index never go backwards, and nothing is applied before it is committed.")
-	ruleCounting = NewRule("an old entry is not committed by counting", "raft 5.4.2, figure 8",
+	ruleCommitOwnTerm = NewRule("an old entry is not committed by counting", "raft 5.4.2, figure 8",
 		"A leader commits an entry of its own term once a majority has it, and older ones only together with it.")
-	ruleMajority = NewRule("committed is what a majority has on disk", "raft 5.3",
+	ruleCommitMajority = NewRule("committed is what a majority has on disk", "raft 5.3",
 		"An entry is committed once it is durable on a majority of the voters.")
 )
 
@@ -21,11 +21,11 @@ type commits struct {
 	disks   *disks
 	leaders *leaders
 	log     *log
-	agents  perAgent[commitment]
+	agents  perAgent[commitState]
 }
 
-// commitment is how far a server had come at its last event.
-type commitment struct {
+// commitState is how far a server had come at its last event.
+type commitState struct {
 	index   raft.Index
 	members raft.Configuration
 }
@@ -40,38 +40,38 @@ func (c *commits) Started(a Agent, stored raft.Stored, _ *state.View) {
 // goes backwards, and that it applies nothing that is not committed, nor commits
 // what is not in its log (raft figure 2).
 func (c *commits) After(a Agent, st *server.Status) {
-	was, applied := c.agents.of(a), c.log.applied(a)
+	prev, applied := c.agents.of(a), c.log.applied(a)
 	switch {
-	case st.Commit < was.index:
-		c.Fail(ruleGrows, on(a.Host()), "the commit index went from %d back to %d", was.index, st.Commit)
+	case st.Commit < prev.index:
+		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "the commit index went from %d back to %d", prev.index, st.Commit)
 	case st.Applied < applied:
-		c.Fail(ruleGrows, on(a.Host()), "the state went from index %d back to %d", applied, st.Applied)
+		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "the state went from index %d back to %d", applied, st.Applied)
 	case st.Applied > uint64(st.Commit):
-		c.Fail(ruleGrows, on(a.Host()), "applied %d, but only %d is committed", st.Applied, st.Commit)
+		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "applied %d, but only %d is committed", st.Applied, st.Commit)
 	case st.Commit > st.Last:
-		c.Fail(ruleGrows, on(a.Host()), "committed %d, but the log ends at %d", st.Commit, st.Last)
+		c.Fail(ruleCommitMonotonic, hostNames(a.Host()), "committed %d, but the log ends at %d", st.Commit, st.Last)
 	}
-	if *c.leaders.led.of(a) == st.Term && st.Commit > was.index { // it leads, or gave that up in the event that committed
-		c.counted(a, st, was.members)
+	if *c.leaders.led.of(a) == st.Term && st.Commit > prev.index { // it leads, or gave that up in the event that committed
+		c.checkLeaderCommit(a, st, prev.members)
 	}
-	was.index, was.members = st.Commit, st.Config
+	prev.index, prev.members = st.Commit, st.Config
 }
 
-// counted checks what a leader commits. It is of the leader's own term, or follows
+// checkLeaderCommit checks what a leader commits. It is of the leader's own term, or follows
 // from such an entry: "Raft never commits log entries from previous terms by
 // counting replicas" (raft 5.4.2, figure 8). And a majority has it on disk (raft 5.3).
-func (c *commits) counted(a Agent, st *server.Status, before raft.Configuration) {
+func (c *commits) checkLeaderCommit(a Agent, st *server.Status, prevConfig raft.Configuration) {
 	h := a.Host()
 	e, ok := c.disks.agent(a).written.entry(st.Commit)
 	if !ok {
 		return // a snapshot took its place
 	}
 	if e.Term != st.Term {
-		c.Fail(ruleCounting, on(h), "%s leads in term %d and commits up to %d, an entry of term %d", h.Name(), st.Term, e.Index, e.Term)
+		c.Fail(ruleCommitOwnTerm, hostNames(h), "%s leads in term %d and commits up to %d, an entry of term %d", h.Name(), st.Term, e.Index, e.Term)
 	}
 	// The event that committed may have changed the members, too.
-	if !c.durable(e, st.Config) && !c.durable(e, before) {
-		c.Fail(ruleMajority, on(h), "%s commits up to %d, but that is not on the disks of a majority of the %s", h.Name(), e.Index, st.Config)
+	if !c.durable(e, st.Config) && !c.durable(e, prevConfig) {
+		c.Fail(ruleCommitMajority, hostNames(h), "%s commits up to %d, but that is not on the disks of a majority of the %s", h.Name(), e.Index, st.Config)
 	}
 }
 
@@ -82,7 +82,7 @@ func (c *commits) durable(e raft.Entry, config raft.Configuration) bool {
 	majority := func(peers []raft.Peer) bool {
 		n := 0
 		for _, peer := range peers {
-			if l := c.disks.host(hostWith(c, peer.ID)); l == nil || l.durable.holds(e) {
+			if l := c.disks.host(hostByID(c, peer.ID)); l == nil || l.durable.holds(e) {
 				n++
 			}
 		}

@@ -21,19 +21,19 @@ type contacts struct {
 
 // contact is when a leader heard from its voters last.
 type contact struct {
-	term   raft.Term       // in which it leads
-	since  time.Duration   // when it began to lead
-	heard  []time.Duration // by number of the host: its last answer
-	looked time.Duration   // when the rule was checked last
-	alone  time.Duration   // since when it should not lead any more; 0: it may
+	term         raft.Term       // in which it leads
+	since        time.Duration   // when it began to lead
+	lastResponse []time.Duration // by number of the host: its last answer
+	lastCheck    time.Duration   // when the rule was checked last
+	quorumLostAt time.Duration   // since when it should not lead any more; 0: it may
 }
 
 // The leader's election timeout is at most half a second. The rest makes room for
 // slow clocks and slow processors.
 const (
-	leaderAlone = time.Second     // after so long without a majority it must step down,
-	leaderSlow  = 2 * time.Second // once it has had so long to notice
-	leaderLook  = 100 * time.Millisecond
+	quorumTimeout        = time.Second     // after so long without a majority it must step down,
+	stepDownGrace        = 2 * time.Second // once it has had so long to notice
+	contactCheckInterval = 100 * time.Millisecond
 )
 
 // Received notes that a host has answered its leader. A request for a vote is no
@@ -48,58 +48,58 @@ func (c *contacts) Received(a Agent, from Host, body server.PeerBody) {
 		return
 	}
 	l, n := c.agents.of(a), from.Num()
-	for len(l.heard) <= n {
-		l.heard = append(l.heard, 0)
+	for len(l.lastResponse) <= n {
+		l.lastResponse = append(l.lastResponse, 0)
 	}
-	l.heard[n] = c.Now()
+	l.lastResponse[n] = c.Now()
 }
 
 // resumed begins the leader's time anew: while it stood still it could notice nothing.
-func (c *contacts) resumed(a Agent) { c.agents.of(a).alone = 0 }
+func (c *contacts) resumed(a Agent) { c.agents.of(a).quorumLostAt = 0 }
 
 // After looks, now and then, whether a leader should have stepped down.
 func (c *contacts) After(a Agent, st *server.Status) {
 	l := c.agents.of(a)
 	if !st.Leading {
-		l.term, l.alone = 0, 0
+		l.term, l.quorumLostAt = 0, 0
 		return
 	}
 	if l.term != st.Term {
 		l.term, l.since = st.Term, c.Now()
 	}
-	if c.Now()-l.looked < leaderLook {
+	if c.Now()-l.lastCheck < contactCheckInterval {
 		return
 	}
-	l.looked = c.Now()
-	if c.Now()-l.since < leaderAlone || c.majority(a, st.Config.Voters, leaderAlone) {
-		l.alone = 0
+	l.lastCheck = c.Now()
+	if c.Now()-l.since < quorumTimeout || c.majorityResponded(a, st.Config.Voters, quorumTimeout) {
+		l.quorumLostAt = 0
 		return
 	}
-	if l.alone == 0 {
-		l.alone = c.Now()
+	if l.quorumLostAt == 0 {
+		l.quorumLostAt = c.Now()
 	}
-	if c.Now()-l.alone > leaderSlow {
-		c.Fail(ruleStepDown, on(a.Host()),
-			"%s leads in term %d, and has not heard from a majority of the %s for %v", a.Host().Name(), st.Term, st.Config, leaderAlone+leaderSlow)
+	if c.Now()-l.quorumLostAt > stepDownGrace {
+		c.Fail(ruleStepDown, hostNames(a.Host()),
+			"%s leads in term %d, and has not heard from a majority of the %s for %v", a.Host().Name(), st.Term, st.Config, quorumTimeout+stepDownGrace)
 	}
 }
 
-// majority reports whether a leader has heard from a majority of the voters within
+// majorityResponded reports whether a leader has heard from a majority of the voters within
 // some time.
-func (c *contacts) majority(a Agent, voters []raft.Peer, within time.Duration) bool {
-	n, heard := 0, c.agents.of(a).heard
+func (c *contacts) majorityResponded(a Agent, voters []raft.Peer, within time.Duration) bool {
+	n, lastResponse := 0, c.agents.of(a).lastResponse
 	for _, v := range voters {
-		h := hostWith(c, v.ID)
-		if h == nil || h == a.Host() || h.Num() < len(heard) && c.Now()-heard[h.Num()] < within {
+		h := hostByID(c, v.ID)
+		if h == nil || h == a.Host() || h.Num() < len(lastResponse) && c.Now()-lastResponse[h.Num()] < within {
 			n++
 		}
 	}
 	return n > len(voters)/2
 }
 
-// lately reports whether a voter answered a few heartbeats ago at the most, but not
+// respondedRecently reports whether a voter answered a few heartbeats ago at the most, but not
 // only just now.
-func (c *contacts) lately(a Agent, id raft.NodeID) bool {
-	h, heard := hostWith(c, id), c.agents.of(a).heard
-	return h != nil && h.Num() < len(heard) && heard[h.Num()] < c.Now() && c.Now()-heard[h.Num()] < leaderLook
+func (c *contacts) respondedRecently(a Agent, id raft.NodeID) bool {
+	h, lastResponse := hostByID(c, id), c.agents.of(a).lastResponse
+	return h != nil && h.Num() < len(lastResponse) && lastResponse[h.Num()] < c.Now() && c.Now()-lastResponse[h.Num()] < contactCheckInterval
 }

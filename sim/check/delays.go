@@ -10,11 +10,11 @@ import (
 )
 
 var (
-	rulePrompt = NewRule("a write is answered when it is applied", "raft figure 2",
+	rulePromptResponse = NewRule("a write is answered when it is applied", "raft figure 2",
 		"A leader answers its own client as soon as it has applied the entry.")
-	ruleYoung = NewRule("a stale answer is young while nothing fails", "Consul, consistency modes",
+	ruleStaleIsRecent = NewRule("a stale answer is young while nothing fails", "Consul, consistency modes",
 		"A voter that hears its leader is current again and again, however many writes there are.")
-	ruleReaches = NewRule("a change reaches the catalog soon", "praetor, anti-entropy",
+	rulePromptSync = NewRule("a change reaches the catalog soon", "praetor, anti-entropy",
 		"While nothing fails, an agent writes each change of its services and checks at once, and not only at its next comparison.")
 )
 
@@ -22,26 +22,26 @@ var (
 // or a periodic repair hides such a bug from all other rules.
 type delays struct {
 	World
-	writes  perAgent[[]ownWrite]
-	changes perAgent[changes]
+	writes  perAgent[[]directWrite]
+	changes perAgent[syncProgress]
 }
 
-// ownWrite is a write that a client gave directly to a leader.
-type ownWrite struct {
+// directWrite is a write that a client gave directly to a leader.
+type directWrite struct {
 	op      *history.Op
 	term    raft.Term
 	applied bool // at the last sample
 }
 
-// changes is what an agent had of services and checks at the last samples.
-type changes struct {
-	samples int      // in a row, while it was calm
-	had     []string // at the last one
-	awaited []string // came or went before the last one, and the catalog did not know yet
+// syncProgress is what an agent had of services and checks at the last samples.
+type syncProgress struct {
+	samples  int      // in a row, while it was calm
+	previous []string // at the last one
+	unsynced []string // came or went before the last one, and the catalog did not know yet
 }
 
-// calm is Calm on a network without any fault.
-func (c *delays) calm() bool { return c.Now()-c.Disturbed() > BoundCalm && c.Clear() && c.Calm() }
+// faultFree is Calm on a network without any fault.
+func (c *delays) faultFree() bool { return c.Now()-c.Disturbed() > BoundCalm && c.Clear() && c.Calm() }
 
 // Begun notes a write that is given to a leader.
 func (c *delays) Begun(op *history.Op) {
@@ -51,7 +51,7 @@ func (c *delays) Begun(op *history.Op) {
 	}
 	if a := h.Agent(); a != nil && a.Server() != nil && a.Server().Status().Leading {
 		list := c.writes.of(a)
-		*list = append(*list, ownWrite{op: op, term: a.Server().Status().Term})
+		*list = append(*list, directWrite{op: op, term: a.Server().Status().Term})
 	}
 }
 
@@ -60,46 +60,46 @@ func (c *delays) Answered(op *history.Op, a Agent) {
 	if op.Kind.Writes() || op.Mode != state.Stale || !op.Known || op.Age <= boundCall {
 		return
 	}
-	if h := a.Host(); c.calm() && h.Well(c.Now()-BoundCalm) && a.Server().Status().Config.IsVoter(h.ID()) {
-		c.Fail(ruleYoung, on(h), "%v: it says that it is %v old", op, op.Age)
+	if h := a.Host(); c.faultFree() && h.Well(c.Now()-BoundCalm) && a.Server().Status().Config.IsVoter(h.ID()) {
+		c.Fail(ruleStaleIsRecent, hostNames(h), "%v: it says that it is %v old", op, op.Age)
 	}
 }
 
 // Sampled looks for what was due at the last sample, and is still not done.
 func (c *delays) Sampled(a Agent) {
-	c.unanswered(a)
-	c.unwritten(a)
+	c.checkResponses(a)
+	c.checkSynced(a)
 }
 
-func (c *delays) unanswered(a Agent) {
+func (c *delays) checkResponses(a Agent) {
 	list := c.writes.of(a)
-	*list = slices.DeleteFunc(*list, func(w ownWrite) bool {
+	*list = slices.DeleteFunc(*list, func(w directWrite) bool {
 		return w.op.Outcome != history.Pending || a.Server().Status().Term != w.term
 	})
 	for i, w := range *list {
 		if w.applied {
-			c.Fail(rulePrompt, on(a.Host()), "%s was applied at index %d at least %v ago, and has no answer", w.op.Request(), raft.Index(w.op.At), sampleEvery)
+			c.Fail(rulePromptResponse, hostNames(a.Host()), "%s was applied at index %d at least %v ago, and has no answer", w.op.Request(), raft.Index(w.op.At), sampleEvery)
 		}
-		(*list)[i].applied = w.op.At != 0 && w.op.At <= a.Server().View().Shown()
+		(*list)[i].applied = w.op.At != 0 && w.op.At <= a.Server().View().ClientIndex()
 	}
 }
 
-func (c *delays) unwritten(a Agent) {
-	h, was := a.Host(), c.changes.of(a)
+func (c *delays) checkSynced(a Agent) {
+	h, prev := a.Host(), c.changes.of(a)
 	all := servers(c)
 	i := slices.IndexFunc(all, func(l Agent) bool { return l.Server().Status().Leading && l.Host().Group() == h.Group() })
-	if i < 0 || h.Leaving() || !c.calm() {
-		*was = changes{}
+	if i < 0 || h.Leaving() || !c.faultFree() {
+		*prev = syncProgress{}
 		return
 	}
-	has, copied := agentTexts(a), catalogTexts(all[i].Server().View().Catalog, h.Name())
-	differ, changed := difference(has, copied), difference(has, was.had)
-	for _, text := range without(was.awaited, changed) {
-		if slices.Contains(differ, text) && was.samples > 1 {
-			c.Fail(ruleReaches, on(h, all[i].Host()), "%s came or went at least %v ago; the agent has %s, the catalog %s", text, sampleEvery, listText(has), listText(copied))
+	inAgent, inCatalog := describeAgent(a), describeCatalog(all[i].Server().View().Catalog, h.Name())
+	mismatched, changed := difference(inAgent, inCatalog), difference(inAgent, prev.previous)
+	for _, text := range without(prev.unsynced, changed) {
+		if slices.Contains(mismatched, text) && prev.samples > 1 {
+			c.Fail(rulePromptSync, hostNames(h, all[i].Host()), "%s came or went at least %v ago; the agent has %s, the catalog %s", text, sampleEvery, formatList(inAgent), formatList(inCatalog))
 		}
 	}
-	*was = changes{samples: was.samples + 1, had: has, awaited: without(changed, without(changed, differ))}
+	*prev = syncProgress{samples: prev.samples + 1, previous: inAgent, unsynced: without(changed, without(changed, mismatched))}
 }
 
 // difference returns the texts that only one of two lists has.

@@ -17,7 +17,7 @@ var RuleSynced = NewRule("what was synced stays", "raft figure 2, persistent sta
 // finds there when it starts again. Most rules about Raft read the logs here.
 type disks struct {
 	World
-	of []*diskLog // by number of the host; nil: its disk is empty
+	byHost []*diskLog // by number of the host; nil: its disk is empty
 }
 
 // diskLog is what one disk should hold.
@@ -29,10 +29,10 @@ type diskLog struct {
 
 // host returns what a host's disk should hold, or nil.
 func (d *disks) host(h Host) *diskLog {
-	if h == nil || h.Num() >= len(d.of) {
+	if h == nil || h.Num() >= len(d.byHost) {
 		return nil
 	}
-	return d.of[h.Num()]
+	return d.byHost[h.Num()]
 }
 
 // agent returns what the disk of a server should hold. That of a client agent has
@@ -57,20 +57,20 @@ func (d *disks) cluster(a Agent) raft.ClusterID {
 func (d *disks) Started(a Agent, stored raft.Stored, _ *state.View) {
 	h, found := a.Host(), imageOf(stored)
 	if old := d.host(h); old != nil && !old.allows(found) {
-		d.Fail(RuleSynced, on(h),
+		d.Fail(RuleSynced, hostNames(h),
 			"found term %d, vote %q and a log up to %d; confirmed were term %d, vote %q and a log up to %d, and %d writes were under way",
 			found.Hard.Term, found.Hard.Vote, found.Last(), old.durable.Hard.Term, old.durable.Hard.Vote, old.durable.Last(), len(old.pending))
 	}
-	for len(d.of) <= h.Num() {
-		d.of = append(d.of, nil)
+	for len(d.byHost) <= h.Num() {
+		d.byHost = append(d.byHost, nil)
 	}
-	d.of[h.Num()] = &diskLog{durable: found, written: imageOf(stored)}
+	d.byHost[h.Num()] = &diskLog{durable: found, written: imageOf(stored)}
 }
 
 // wiped notes that a disk is empty, or holds an older state.
 func (d *disks) wiped(h Host) {
 	if d.host(h) != nil {
-		d.of[h.Num()] = nil
+		d.byHost[h.Num()] = nil
 	}
 }
 
@@ -94,15 +94,15 @@ func (d *disks) persisted(a Agent, last raft.WriteID) {
 // allows reports whether the disk may hold m after a crash: all that was confirmed
 // and, in order, some of the writes after that, each of them whole.
 func (l *diskLog) allows(m Image) bool {
-	now := l.durable
-	now.entries = slices.Clone(now.entries)
+	image := l.durable
+	image.entries = slices.Clone(image.entries)
 	for _, w := range l.pending {
-		if now.equal(m) {
+		if image.equal(m) {
 			return true
 		}
-		now.apply(w)
+		image.apply(w)
 	}
-	return now.equal(m)
+	return image.equal(m)
 }
 
 // Image is what a disk should hold. Entries that a snapshot covers may be gone
@@ -182,22 +182,22 @@ func (m *Image) after(i raft.Index) []raft.Entry {
 	return m.entries[min(i-m.base, raft.Index(len(m.entries))):]
 }
 
-var rulePromises = NewRule("what is promised is durable", "raft figure 2",
+var rulePersistFirst = NewRule("what is promised is durable", "raft figure 2",
 	"Term, vote and log are on stable storage before a server says that it has them, or a crash would break its word.")
 
-// promises checks that servers keep term, vote and log "on stable storage before
+// durability checks that servers keep term, vote and log "on stable storage before
 // responding to RPCs" (raft figure 2). A server that says that it is in a term,
 // that it grants its vote, or that its log matches up to an index must have been
 // told that its disk holds it, or a crash would make it forget the promise. A
 // leader sends entries before they are durable on its own disk; it promises
 // nothing by that (thesis 10.2.1).
-type promises struct {
+type durability struct {
 	World
 	disks *disks
 }
 
 // Sends judges a message.
-func (c *promises) Sends(a Agent, m server.PeerMessage) {
+func (c *durability) Sends(a Agent, m server.PeerMessage) {
 	if m.Body.Raft == nil {
 		return
 	}
@@ -211,21 +211,21 @@ func (c *promises) Sends(a Agent, m server.PeerMessage) {
 			return // it is about a term in which nobody is yet
 		}
 		if b.Granted && !durable.votedFor(msg.To, msg.Term) {
-			c.Fail(rulePromises, on(a.Host()), "votes for %s in term %d; its disk has a vote for %q in term %d", msg.To, msg.Term, durable.Hard.Vote, durable.Hard.Term)
+			c.Fail(rulePersistFirst, hostNames(a.Host()), "votes for %s in term %d; its disk has a vote for %q in term %d", msg.To, msg.Term, durable.Hard.Vote, durable.Hard.Term)
 		}
 	case raft.VoteRequest:
 		if b.Pre {
 			return
 		}
 		if !durable.votedFor(a.Host().ID(), msg.Term) {
-			c.Fail(rulePromises, on(a.Host()), "asks for votes in term %d; its disk has a vote for %q in term %d", msg.Term, durable.Hard.Vote, durable.Hard.Term)
+			c.Fail(rulePersistFirst, hostNames(a.Host()), "asks for votes in term %d; its disk has a vote for %q in term %d", msg.Term, durable.Hard.Vote, durable.Hard.Term)
 		}
 	case raft.AppendAccept:
 		if b.Match > durable.Last() {
-			c.Fail(rulePromises, on(a.Host()), "says that its log matches up to %d; its disk has it up to %d", b.Match, durable.Last())
+			c.Fail(rulePersistFirst, hostNames(a.Host()), "says that its log matches up to %d; its disk has it up to %d", b.Match, durable.Last())
 		}
 	}
 	if durable.Hard.Term < msg.Term {
-		c.Fail(rulePromises, on(a.Host()), "speaks in term %d; its disk has term %d", msg.Term, durable.Hard.Term)
+		c.Fail(rulePersistFirst, hostNames(a.Host()), "speaks in term %d; its disk has term %d", msg.Term, durable.Hard.Term)
 	}
 }

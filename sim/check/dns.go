@@ -17,7 +17,7 @@ var (
 	// RuleDNSCatalog is also checked by the engine, which sees whether the catalog could be read.
 	RuleDNSCatalog = NewRule("DNS answers what the catalog says", "praetor, DNS",
 		"An answer holds just those instances without a critical check, their own or their node's, that the server's catalog has.")
-	ruleDNSAnswers = NewRule("DNS answers", "praetor, DNS",
+	ruleDNSAvailable = NewRule("DNS answers", "praetor, DNS",
 		"As long as some server can be reached, each question has an answer.")
 	ruleDNSCritical = NewRule("DNS never answers a critical instance for long", "praetor, DNS",
 		"An instance that is critical, was taken back or is on a dead host is in no answer once its check or gossip must have found out.")
@@ -28,7 +28,7 @@ var (
 		"A prepared query gives the instances of its service of which no check is critical, and no others.")
 	ruleQueryCritical = NewRule("a query never gives a critical instance for long", "Consul, prepared queries",
 		"What is known to be critical, gone or dead is no answer to a prepared query once its agent, or gossip, must have noticed.")
-	ruleQueryBound = NewRule("a query ends with its session", "Consul, prepared queries, session",
+	ruleQuerySession = NewRule("a query ends with its session", "Consul, prepared queries, session",
 		"A prepared query that is bound to a session is removed by the entry of the log that ends the session.")
 )
 
@@ -51,11 +51,11 @@ func (a Answer) String() string {
 	case len(a.Places) == 0:
 		return "nowhere"
 	}
-	var texts []string
+	var addrs []string
 	for _, p := range a.Places {
-		texts = append(texts, fmt.Sprintf("%s:%d", p.Node, p.Port))
+		addrs = append(addrs, fmt.Sprintf("%s:%d", p.Node, p.Port))
 	}
-	return strings.Join(texts, " ")
+	return strings.Join(addrs, " ")
 }
 
 // ComparePlaces is the order of the places in an Answer.
@@ -65,10 +65,10 @@ func ComparePlaces(a, b dns.Place) int {
 
 // LookedUp judges what DNS on a host answered to a question that began some time ago.
 // The agent may have ended meanwhile.
-func (c *discovery) LookedUp(h Host, service string, begin time.Duration, got Answer) {
+func (c *discovery) LookedUp(h Host, service string, start time.Duration, got Answer) {
 	if a := h.Agent(); a.Server() != nil && got.Err == nil {
 		if want := Usable(a.Server().View().Catalog, service); !slices.Equal(want, got.Places) {
-			c.Fail(RuleDNSCatalog, on(h), "%s: answered %v, but the catalog has %v", service, got, Answer{Places: want})
+			c.Fail(RuleDNSCatalog, hostNames(h), "%s: answered %v, but the catalog has %v", service, got, Answer{Places: want})
 			return
 		}
 	}
@@ -76,20 +76,20 @@ func (c *discovery) LookedUp(h Host, service string, begin time.Duration, got An
 		return
 	}
 	if got.Err != nil {
-		c.Fail(ruleDNSAnswers, on(h), "%s: no answer since %.6fs, though nothing fails", service, begin.Seconds())
+		c.Fail(ruleDNSAvailable, hostNames(h), "%s: no answer since %.6fs, though nothing fails", service, start.Seconds())
 	}
 	for _, i := range c.instances(h, service) {
-		c.instance(h, i, begin, got)
+		c.checkInstance(h, i, start, got)
 	}
 }
 
 // instances returns the instances of a service in the pool of a host.
 func (c *discovery) instances(h Host, service string) (list []Instance) {
-	for _, of := range c.Hosts() {
-		if of.Pool() != h.Pool() {
+	for _, other := range c.Hosts() {
+		if other.Pool() != h.Pool() {
 			continue
 		}
-		for _, i := range of.Instances() {
+		for _, i := range other.Instances() {
 			if i.Definition.Spec.Service == service {
 				list = append(list, i)
 			}
@@ -98,30 +98,30 @@ func (c *discovery) instances(h Host, service string) (list []Instance) {
 	return list
 }
 
-// instance compares an answer with the truth about one instance.
-func (c *discovery) instance(h Host, i Instance, begin time.Duration, got Answer) {
-	since, usable, known := c.usable(i)
-	if slices.Contains(got.Places, i.place()) == usable || begin <= since+known+boundCall || usable && i.aliased() {
+// checkInstance compares an answer with the truth about one instance.
+func (c *discovery) checkInstance(h Host, i Instance, start time.Duration, got Answer) {
+	since, usable, detectWithin := c.usable(i)
+	if slices.Contains(got.Places, i.place()) == usable || start <= since+detectWithin+boundCall || usable && i.hasAliasCheck() {
 		return
 	}
-	who, id, on := on(h, i.Host), i.Definition.Spec.ID, i.Host.Name()
+	hosts, id, node := hostNames(h, i.Host), i.Definition.Spec.ID, i.Host.Name()
 	if usable {
-		c.Fail(ruleDNSHealthy, who, "%s of %s is healthy since %.6fs, which was to be known %v later; answered was %v",
-			id, on, since.Seconds(), known+boundCall, got)
+		c.Fail(ruleDNSHealthy, hosts, "%s of %s is healthy since %.6fs, which was to be known %v later; answered was %v",
+			id, node, since.Seconds(), detectWithin+boundCall, got)
 		return
 	}
-	c.Fail(ruleDNSCritical, who, "%s of %s is not to be used since %.6fs, which was to be known %v later; answered was %v",
-		id, on, since.Seconds(), known+boundCall, got)
+	c.Fail(ruleDNSCritical, hosts, "%s of %s is not to be used since %.6fs, which was to be known %v later; answered was %v",
+		id, node, since.Seconds(), detectWithin+boundCall, got)
 }
 
 // Executed judges what a prepared query, executed on a View, came to.
-func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, begin time.Duration, got Answer) {
+func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, start time.Duration, got Answer) {
 	if q.Template.Type != "" {
 		return // it is a random user's, which the model judges
 	}
 	service := q.Service.Service
 	if want := Usable(v.Catalog, service); !slices.Equal(want, slices.Compact(slices.Clone(got.Places))) {
-		c.Fail(ruleQueryCatalog, on(h), "%s: answered %v, but the catalog has %v", q.Name, got, Answer{Places: want})
+		c.Fail(ruleQueryCatalog, hostNames(h), "%s: answered %v, but the catalog has %v", q.Name, got, Answer{Places: want})
 		return
 	}
 	if !c.Calm() {
@@ -131,9 +131,9 @@ func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, begin time
 		if !slices.Contains(got.Places, i.place()) {
 			continue
 		}
-		if since, usable, known := c.usable(i); !usable && begin > since+known+boundCall {
-			c.Fail(ruleQueryCritical, on(h, i.Host), "%s: %s of %s is not to be used since %.6fs, which was to be known %v later; answered was %v",
-				q.Name, i.Definition.Spec.ID, i.Host.Name(), since.Seconds(), known+boundCall, got)
+		if since, usable, detectWithin := c.usable(i); !usable && start > since+detectWithin+boundCall {
+			c.Fail(ruleQueryCritical, hostNames(h, i.Host), "%s: %s of %s is not to be used since %.6fs, which was to be known %v later; answered was %v",
+				q.Name, i.Definition.Spec.ID, i.Host.Name(), since.Seconds(), detectWithin+boundCall, got)
 		}
 	}
 }
@@ -143,8 +143,8 @@ func (c *discovery) Executed(h Host, v *state.View, q *catalog.Query, begin time
 func (c *discovery) Bound(h Host, v *state.View) {
 	queries, _ := v.Catalog.Queries(nil)
 	for _, q := range queries {
-		if x, _ := v.KV.Session(q.Session, nil); q.Session != "" && x == nil {
-			c.Fail(ruleQueryBound, on(h), "%s, at index %d, has the query %s of the session %s, which it has not", h.Name(), v.Index, q.Name, q.Session)
+		if sess, _ := v.KV.Session(q.Session, nil); q.Session != "" && sess == nil {
+			c.Fail(ruleQuerySession, hostNames(h), "%s, at index %d, has the query %s of the session %s, which it has not", h.Name(), v.Index, q.Name, q.Session)
 		}
 	}
 }
@@ -165,10 +165,10 @@ func Usable(c *catalog.State, service string) []dns.Place {
 		_, services, _ := c.NodeServices(n.Node, nil)
 		checks, _ := c.NodeChecks(n.Node, nil)
 		for _, s := range services {
-			bad := slices.ContainsFunc(checks, func(k *catalog.Check) bool {
+			critical := slices.ContainsFunc(checks, func(k *catalog.Check) bool {
 				return k.Status == catalog.Critical && (k.ServiceID == "" || k.ServiceID == s.ID)
 			})
-			if s.Service == service && !bad {
+			if s.Service == service && !critical {
 				places = append(places, dns.Place{Node: n.Node, Port: uint16(s.Port)})
 			}
 		}
@@ -186,7 +186,7 @@ const FirstRun = time.Second
 
 // usable says whether an instance may be answered with, since when, and how long it
 // takes its agent, or gossip, to find out.
-func (c *discovery) usable(i Instance) (since time.Duration, usable bool, known time.Duration) {
+func (c *discovery) usable(i Instance) (since time.Duration, usable bool, detectWithin time.Duration) {
 	h := i.Host
 	since = max(i.Since, i.Registered, h.Changed())
 	switch k := i.check(); {

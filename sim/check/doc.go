@@ -23,7 +23,7 @@
 //
 // Some checkers run only in strict runs ([Checkers.Strict]). They compare each message
 // and each timer with what the protocol says: messages.go and leases.go for Raft,
-// claims.go and periods.go for gossip, registry.go for an agent's checks, and upkeep.go
+// claims.go and periods.go for gossip, registry.go for an agent's checks, and maintenance.go
 // for what servers do on their own.
 //
 // # Where to begin

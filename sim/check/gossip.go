@@ -49,39 +49,39 @@ func (c *gossip) incarnation(h Host) swim.Incarnation {
 }
 
 // News judges what an agent is told of a member.
-func (c *gossip) News(a Agent, about Host, e swim.Event) {
-	c.raised(a, about, e.Member)
-	c.returned(a, about, e)
+func (c *gossip) News(a Agent, subject Host, e swim.Event) {
+	c.checkIncarnation(a, subject, e.Member)
+	c.checkRejoin(a, subject, e)
 }
 
-// raised checks that "the incarnation number of a member is only incremented by the
+// checkIncarnation checks that "the incarnation number of a member is only incremented by the
 // member itself" (swim 4.2), so nobody hears of one that it never had.
-func (c *gossip) raised(a Agent, about Host, m swim.Member) {
-	if highest := c.incarnation(about); m.Incarnation > highest {
-		c.Fail(ruleIncarnation, on(a.Host(), about),
-			"%s hears of %s at incarnation %d, which has come to %d", a.Host().Name(), about.Name(), m.Incarnation, highest)
+func (c *gossip) checkIncarnation(a Agent, subject Host, m swim.Member) {
+	if highest := c.incarnation(subject); m.Incarnation > highest {
+		c.Fail(ruleIncarnation, hostNames(a.Host(), subject),
+			"%s hears of %s at incarnation %d, which has come to %d", a.Host().Name(), subject.Name(), m.Incarnation, highest)
 	}
 }
 
-// returned checks that a member that is dead or has left in one incarnation comes back
+// checkRejoin checks that a member that is dead or has left in one incarnation comes back
 // in a higher one only (swim 4.2). One that was forgotten may come back in the same,
 // but only if it lives: else somebody's old list has raised it.
-func (c *gossip) returned(a Agent, about Host, e swim.Event) {
-	was, known := c.last(a, about.Name())
-	if e.Kind != swim.Joined || !known || was.id != e.Member.ID || was.state != swim.Dead && was.state != swim.Left {
+func (c *gossip) checkRejoin(a Agent, subject Host, e swim.Event) {
+	prev, known := c.last(a, subject.Name())
+	if e.Kind != swim.Joined || !known || prev.id != e.Member.ID || prev.state != swim.Dead && prev.state != swim.Left {
 		return
 	}
-	if m := e.Member; m.Incarnation <= was.incarnation && !(was.reaped && about.Agent() != nil) {
-		c.Fail(ruleResurrection, on(a.Host(), about),
-			"%s had %s at incarnation %d for %v, and now for %v at incarnation %d", a.Host().Name(), about.Name(), was.incarnation, was.state, m.State, m.Incarnation)
+	if m := e.Member; m.Incarnation <= prev.incarnation && !(prev.reaped && subject.Agent() != nil) {
+		c.Fail(ruleResurrection, hostNames(a.Host(), subject),
+			"%s had %s at incarnation %d for %v, and now for %v at incarnation %d", a.Host().Name(), subject.Name(), prev.incarnation, prev.state, m.State, m.Incarnation)
 	}
 }
 
-// remember takes the news in. It comes after all who compare it with the last report.
-func (c *gossip) remember(a Agent, e swim.Event) {
-	known := c.agents.of(a)
-	if *known == nil {
-		*known = map[string]report{}
+// record takes the news in. It comes after all who compare it with the last report.
+func (c *gossip) record(a Agent, e swim.Event) {
+	reports := c.agents.of(a)
+	if *reports == nil {
+		*reports = map[string]report{}
 	}
-	(*known)[e.Member.Name] = report{e.Member.ID, e.Member.State, e.Member.Incarnation, e.Kind == swim.Reaped, c.Now(), e.Member}
+	(*reports)[e.Member.Name] = report{e.Member.ID, e.Member.State, e.Member.Incarnation, e.Kind == swim.Reaped, c.Now(), e.Member}
 }

@@ -12,9 +12,9 @@ import (
 // key/value store, so simple that it is right. The checkers compare what servers
 // answer with it.
 type keys struct {
-	byName map[string]*timeline
-	list   []*timeline // in the order of their first version
-	ahead  uint64      // how much larger the indexes are that clients see than those of the log
+	byName      map[string]*timeline
+	list        []*timeline // in the order of their first version
+	indexOffset uint64      // how much larger the indexes are that clients see than those of the log
 }
 
 // timeline is all that a key ever was.
@@ -25,9 +25,9 @@ type timeline struct {
 
 // version is what a key was from one index on.
 type version struct {
-	index uint64
-	since time.Duration // when a server applied it first
-	there bool
+	index  uint64
+	since  time.Duration // when a server applied it first
+	exists bool
 }
 
 // apply carries out a command, and reports whether it changed something, and whether
@@ -35,7 +35,7 @@ type version struct {
 func (k *keys) apply(now time.Duration, index uint64, c kv.Command) (changed, met bool) {
 	if c.Op == kv.OpDeleteTree {
 		for _, l := range k.list {
-			if strings.HasPrefix(l.key, c.Key) && l.at(index).there {
+			if strings.HasPrefix(l.key, c.Key) && l.at(index).exists {
 				l.versions = append(l.versions, version{index, now, false})
 				changed = true
 			}
@@ -47,11 +47,11 @@ func (k *keys) apply(now time.Duration, index uint64, c kv.Command) (changed, me
 	switch c.Op {
 	case kv.OpSet:
 	case kv.OpCAS:
-		if old.there && old.index != c.CAS || !old.there && c.CAS != 0 {
+		if old.exists && old.index != c.CAS || !old.exists && c.CAS != 0 {
 			return false, false
 		}
 	case kv.OpDelete, kv.OpDeleteCAS:
-		if !old.there {
+		if !old.exists {
 			return false, true
 		}
 		if c.Op == kv.OpDeleteCAS && old.index != c.CAS {

@@ -41,7 +41,7 @@ func (c *leaders) After(a Agent, st *server.Status) {
 	id := c.disks.cluster(a)
 	t, led := c.clusters.of(id), c.led.of(a)
 	if st.Term < t.newest {
-		c.lease(t, a, st)
+		c.checkLease(t, a, st)
 	}
 	if st.Term == *led || len(st.Config.Voters) == 1 && c.disks.agent(a).durable.Hard.Term < st.Term {
 		// A sole voter leads before its vote is durable, and may lead that term once
@@ -52,20 +52,20 @@ func (c *leaders) After(a Agent, st *server.Status) {
 	c.elected(t, st.Term, leader{a.Host(), a.Life()})
 	for _, other := range servers(c) {
 		if old := other.Server().Status(); other.Host() != a.Host() && old.Leading && c.disks.cluster(other) == id {
-			c.lease(t, other, old)
+			c.checkLease(t, other, old)
 		}
 	}
 }
 
-// lease checks that no other leader is elected while the lease of one runs, or
+// checkLease checks that no other leader is elected while the lease of one runs, or
 // answers that rest on the lease would be old (thesis 6.4.1).
-func (c *leaders) lease(t *terms, a Agent, st *server.Status) {
+func (c *leaders) checkLease(t *terms, a Agent, st *server.Status) {
 	if a.Asleep() {
 		return // it answers nobody
 	}
 	if st.Term < t.newest && a.Server().Current(a.Now()) {
-		now := t.leaders[t.newest].host
-		c.Fail(ruleLease, on(a.Host(), now), "%s has a lease of term %d, and %s leads in term %d", a.Host().Name(), st.Term, now.Name(), t.newest)
+		newLeader := t.leaders[t.newest].host
+		c.Fail(ruleLease, hostNames(a.Host(), newLeader), "%s has a lease of term %d, and %s leads in term %d", a.Host().Name(), st.Term, newLeader.Name(), t.newest)
 	}
 }
 
@@ -80,6 +80,6 @@ func (c *leaders) elected(t *terms, term raft.Term, l leader) {
 		return
 	}
 	if old != l {
-		c.Fail(ruleElection, on(old.host, l.host), "both lead in term %d", term)
+		c.Fail(ruleElection, hostNames(old.host, l.host), "both lead in term %d", term)
 	}
 }

@@ -10,16 +10,16 @@ import (
 )
 
 var (
-	ruleLeaseRests = NewRule("a lease rests on a majority's promise", "thesis 6.4.1, 3.10",
+	ruleLeaseMajority = NewRule("a lease rests on a majority's promise", "thesis 6.4.1, 3.10",
 		"A lease ends before the time is over for which a majority has promised to vote for nobody else, and when the leader tells another server to campaign.")
-	ruleStandsBy = NewRule("a follower stands by its leader", "thesis 4.2.3, 9.6",
+	ruleHonorLease = NewRule("a follower stands by its leader", "thesis 4.2.3, 9.6",
 		"For an election timeout after it has heard its leader, a follower neither campaigns nor votes, unless the leader hands over.")
 )
 
 // The default times of package raft. No agent has a shorter election timeout.
 const (
-	promised    = 250 * time.Millisecond
-	leaseMargin = promised / 10
+	minElectionTimeout = 250 * time.Millisecond
+	leaseMargin        = minElectionTimeout / 10
 )
 
 // leases checks both sides of a lease, each by the server's own clock. If one side is
@@ -31,11 +31,11 @@ type leases struct {
 
 // lease is what one server has heard in a term.
 type lease struct {
-	term       raft.Term
-	acked      map[raft.NodeID]time.Duration // as a leader: when the newest heartbeat was sent that each has answered
-	handedOver bool
-	stands     time.Duration // as a follower: until when it stands by its leader
-	begged     voteRequest   // that has just arrived within that time
+	term         raft.Term
+	acked        map[raft.NodeID]time.Duration // as a leader: when the newest heartbeat was sent that each has answered
+	transferred  bool
+	leaseEnd     time.Duration // as a follower: until when it stands by its leader
+	earlyRequest voteRequest   // that has just arrived within that time
 }
 
 // voteRequest identifies a request for a vote. A response to an earlier request of the
@@ -61,7 +61,7 @@ func (c *leases) Received(a Agent, _ Host, body server.PeerBody) {
 		return
 	}
 	l := c.of(a, st.Term)
-	l.begged = voteRequest{}
+	l.earlyRequest = voteRequest{}
 	switch b := m.Body.(type) {
 	case raft.HeartbeatAck:
 		if m.Term == st.Term {
@@ -69,11 +69,11 @@ func (c *leases) Received(a Agent, _ Host, body server.PeerBody) {
 		}
 	case raft.Heartbeat:
 		if m.Term == st.Term && m.From == st.Leader {
-			l.stands = a.Now() + promised
+			l.leaseEnd = a.Now() + minElectionTimeout
 		}
 	case raft.VoteRequest:
-		if !b.Transfer && a.Now() < l.stands && st.Leader != "" {
-			l.begged = voteRequest{m.From, m.Term, b.Pre}
+		if !b.Transfer && a.Now() < l.leaseEnd && st.Leader != "" {
+			l.earlyRequest = voteRequest{m.From, m.Term, b.Pre}
 		}
 	}
 }
@@ -86,14 +86,14 @@ func (c *leases) Sends(a Agent, m server.PeerMessage) {
 	l := c.agents.of(a)
 	switch b := m.Body.Raft.Body.(type) {
 	case raft.TimeoutNow:
-		c.of(a, m.Body.Raft.Term).handedOver = true
+		c.of(a, m.Body.Raft.Term).transferred = true
 	case raft.VoteRequest:
-		if b.Pre && m.Body.Raft.Term == l.term+1 && a.Now() < l.stands && a.Server().Status().Role == raft.PreCandidate {
-			c.Fail(ruleStandsBy, on(a.Host()), "%s asks for pre-votes %v after a heartbeat", a.Host().Name(), a.Now()-l.stands+promised)
+		if b.Pre && m.Body.Raft.Term == l.term+1 && a.Now() < l.leaseEnd && a.Server().Status().Role == raft.PreCandidate {
+			c.Fail(ruleHonorLease, hostNames(a.Host()), "%s asks for pre-votes %v after a heartbeat", a.Host().Name(), a.Now()-l.leaseEnd+minElectionTimeout)
 		}
 	case raft.VoteResponse:
-		if b.Granted && l.begged == (voteRequest{m.To, m.Body.Raft.Term, b.Pre}) {
-			c.Fail(ruleStandsBy, []string{a.Host().Name(), string(m.To)}, "%s grants %s a vote, though it has just heard its leader", a.Host().Name(), m.To)
+		if b.Granted && l.earlyRequest == (voteRequest{m.To, m.Body.Raft.Term, b.Pre}) {
+			c.Fail(ruleHonorLease, []string{a.Host().Name(), string(m.To)}, "%s grants %s a vote, though it has just heard its leader", a.Host().Name(), m.To)
 		}
 	}
 }
@@ -101,25 +101,25 @@ func (c *leases) Sends(a Agent, m server.PeerMessage) {
 // After checks that a leader's lease ends in time.
 func (c *leases) After(a Agent, st *server.Status) {
 	l := c.of(a, st.Term)
-	if l.begged = (voteRequest{}); !a.Server().Current(a.Now()) {
+	if l.earlyRequest = (voteRequest{}); !a.Server().Current(a.Now()) {
 		return
 	}
-	var room [8]time.Duration
-	since := room[:0]
+	var buf [8]time.Duration
+	ackTimes := buf[:0]
 	for _, v := range st.Config.Voters {
 		if v.ID == a.Host().ID() {
-			since = append(since, a.Now())
+			ackTimes = append(ackTimes, a.Now())
 		} else {
-			since = append(since, l.acked[v.ID])
+			ackTimes = append(ackTimes, l.acked[v.ID])
 		}
 	}
-	slices.Sort(since)
-	end := since[(len(since)-1)/2] + promised - leaseMargin
+	slices.Sort(ackTimes)
+	end := ackTimes[(len(ackTimes)-1)/2] + minElectionTimeout - leaseMargin
 	switch {
-	case !st.Leading || l.handedOver:
-		c.Fail(ruleLeaseRests, on(a.Host()), "%s has a lease in term %d, though it has stepped down or handed over", a.Host().Name(), st.Term)
+	case !st.Leading || l.transferred:
+		c.Fail(ruleLeaseMajority, hostNames(a.Host()), "%s has a lease in term %d, though it has stepped down or handed over", a.Host().Name(), st.Term)
 	case a.Server().Current(end):
-		c.Fail(ruleLeaseRests, on(a.Host()), "the lease of %s lasts longer than %v from now, when the promise of a majority ends", a.Host().Name(), end-a.Now())
+		c.Fail(ruleLeaseMajority, hostNames(a.Host()), "the lease of %s lasts longer than %v from now, when the promise of a majority ends", a.Host().Name(), end-a.Now())
 	}
 }
 
@@ -132,12 +132,12 @@ type barriers struct {
 	log *log
 }
 
-// begun notes what a read must see, and returns the function that checks it.
-func (c *barriers) begun(a Agent, mode state.ReadMode) func(error) {
+// startRead notes what a read must see, and returns the function that checks it.
+func (c *barriers) startRead(a Agent, mode state.ReadMode) func(error) {
 	applied := uint64(len(*c.log.clusters.of(c.log.disks.cluster(a))))
 	return func(err error) {
 		if err == nil && mode != state.Stale && a.Server().View().Index < applied {
-			c.Fail(ruleBarrier, on(a.Host()), "%s reads at index %d; when the read began, a server had applied %d", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(applied))
+			c.Fail(ruleBarrier, hostNames(a.Host()), "%s reads at index %d; when the read began, a server had applied %d", a.Host().Name(), raft.Index(a.Server().View().Index), raft.Index(applied))
 		}
 	}
 }

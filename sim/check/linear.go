@@ -38,7 +38,7 @@ func linearOps(history []*history.Op) []linear.Op {
 		if op.Kind.Writes() {
 			keys[op.Group] = append(keys[op.Group], op.Key)
 		}
-		if _, again := first[op.Value]; op.Kind.Puts() && !again {
+		if _, seen := first[op.Value]; op.Kind.Puts() && !seen {
 			first[op.Value] = op.ID
 		}
 	}
@@ -55,9 +55,9 @@ func linearOps(history []*history.Op) []linear.Op {
 // firstWrites has the first write of each value.
 type firstWrites map[string]int
 
-// name returns the value of a write, and for all but the first with that value also
+// uniqueValue returns the value of a write, and for all but the first with that value also
 // the number: the search needs to tell them apart.
-func (first firstWrites) name(value string, id int) string {
+func (first firstWrites) uniqueValue(value string, id int) string {
 	if first[value] == id {
 		return value
 	}
@@ -81,7 +81,7 @@ func (first firstWrites) appendLinear(ops []linear.Op, op *history.Op, keys []st
 func (first firstWrites) appendWrites(ops []linear.Op, op *history.Op, keys []string) []linear.Op {
 	write := func(kind linear.Kind, key string) linear.Op {
 		l := linearOp(op, kind, key)
-		l.Value, l.Want = first.name(op.Value, op.ID), op.Want
+		l.Value, l.Want = first.uniqueValue(op.Value, op.ID), op.Want
 		l.Failed, l.Unknown = op.Outcome == history.Unmet, op.Outcome == history.Pending || op.Outcome == history.Unknown
 		if op.Outcome == history.Acked {
 			l.Index = op.Index
@@ -117,7 +117,7 @@ func (first firstWrites) appendReads(ops []linear.Op, op *history.Op, keys []str
 		l := linearOp(op, linear.Get, key)
 		for _, f := range op.Found {
 			if f.Key == key {
-				l.Value, l.Index = first.name(f.Value, f.ID), f.Index
+				l.Value, l.Index = first.uniqueValue(f.Value, f.ID), f.Index
 			}
 		}
 		ops = append(ops, l)

@@ -27,35 +27,35 @@ func (c *liveness) Changed(h Host) {
 	if h.Agent() == nil {
 		bound = boundDead(len(c.Hosts()))
 	}
-	var judge func()
-	judge = func() {
+	var verify func()
+	verify = func() {
 		due := max(c.Disturbed(), changed) + bound
 		switch {
 		case h.Changed() != changed || h.Left() || !c.Clear():
 		case due > c.Now():
-			c.At(due, judge)
+			c.At(due, verify)
 		default:
 			c.Seen(h, c.Now()-bound)
 		}
 	}
-	c.At(changed+bound, judge)
+	c.At(changed+bound, verify)
 }
 
 // Seen checks that all agents that have run since some time know whether a host's
 // agent runs.
 func (c *liveness) Seen(h Host, since time.Duration) {
 	for _, a := range agents(c) {
-		by := a.Host()
-		if by.Pool() != h.Pool() || by.Changed() > since {
+		observer := a.Host()
+		if observer.Pool() != h.Pool() || observer.Changed() > since {
 			continue
 		}
 		state := stateOf(a, h)
 		seen := state == swim.Alive.String() || state == swim.Suspect.String()
 		switch {
 		case h.Agent() != nil && !seen:
-			c.Fail(ruleAlive, on(by, h), "%s runs since %.6fs, but %s takes it for %s", h.Name(), h.Changed().Seconds(), by.Name(), state)
+			c.Fail(ruleAlive, hostNames(observer, h), "%s runs since %.6fs, but %s takes it for %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
 		case h.Agent() == nil && seen:
-			c.Fail(ruleDead, on(by, h), "%s is down since %.6fs, but %s takes it for %s", h.Name(), h.Changed().Seconds(), by.Name(), state)
+			c.Fail(ruleDead, hostNames(observer, h), "%s is down since %.6fs, but %s takes it for %s", h.Name(), h.Changed().Seconds(), observer.Name(), state)
 		}
 	}
 }
@@ -71,17 +71,17 @@ func (c *liveness) Quiet() {
 			switch {
 			case state == swim.Suspect.String() && c.Now()-c.Disturbed() < longestSuspicion(len(c.Hosts()))*11/10:
 				// It may have begun during the faults, and the agent's clock may be slow.
-			case up && state != swim.Alive.String() && h.Pool() == other.Pool() && !c.diedLately(a, other) && !c.Early(ruleAlive, boundRejoin):
-				c.Fail(ruleAlive, on(h, other), "%s runs, but %s takes it for %s", other.Name(), h.Name(), state)
+			case up && state != swim.Alive.String() && h.Pool() == other.Pool() && !c.recentlyDeclaredDead(a, other) && !c.Early(ruleAlive, boundRejoin):
+				c.Fail(ruleAlive, hostNames(h, other), "%s runs, but %s takes it for %s", other.Name(), h.Name(), state)
 			case !up && state == swim.Alive.String() && !c.Early(ruleDead, boundRejoin):
-				c.Fail(ruleDead, on(h, other), "%s is down, but %s takes it for alive", other.Name(), h.Name())
+				c.Fail(ruleDead, hostNames(h, other), "%s is down, but %s takes it for alive", other.Name(), h.Name())
 			}
 		}
 	}
 }
 
-// diedLately reports whether an agent took another for dead not long ago.
-func (c *liveness) diedLately(a Agent, other Host) bool {
+// recentlyDeclaredDead reports whether an agent took another for dead not long ago.
+func (c *liveness) recentlyDeclaredDead(a Agent, other Host) bool {
 	last, known := c.gossip.last(a, other.Name())
 	return known && last.state == swim.Dead && c.Now()-last.at < swim.DefaultLAN().PushPullInterval+10*time.Second
 }
@@ -104,6 +104,6 @@ func stateOf(a Agent, h Host) string {
 // longest time (lifeguard IV-B), and the news needs a few rounds of gossip.
 func boundDead(n int) time.Duration {
 	c := swim.DefaultLAN()
-	turn := time.Duration(2*n-1) * c.ProbeInterval * time.Duration(1+c.AwarenessMax)
-	return turn + longestSuspicion(n) + 20*c.GossipInterval
+	probeCycle := time.Duration(2*n-1) * c.ProbeInterval * time.Duration(1+c.AwarenessMax)
+	return probeCycle + longestSuspicion(n) + 20*c.GossipInterval
 }

@@ -9,8 +9,8 @@ import (
 var ruleAdvisory = NewRule("a key with a lock takes writes as any other", "Consul, sessions",
 	"Locks are advisory: a put, a check-and-set that holds, and the holder's acquire and release all store their value and flags.")
 
-// written checks that a command which had to succeed has stored its value and flags.
-func (s *lockStep) written() {
+// checkValueStored checks that a command which had to succeed has stored its value and flags.
+func (s *lockStep) checkValueStored() {
 	old, _ := s.prev.KV.Get(s.cmd.Key, nil)
 	if old == nil {
 		old = &kv.Entry{}

@@ -11,9 +11,9 @@ import (
 )
 
 var (
-	ruleOutlives = NewRule("no session outlives what it depends on", "Consul, sessions",
+	ruleSessionDependencies = NewRule("no session outlives what it depends on", "Consul, sessions",
 		"The entry of the log that takes a session's node away, or one of its checks, or makes a check critical, ends the session.")
-	ruleReason = NewRule("a session ends for a reason", "Consul, sessions",
+	ruleInvalidationCause = NewRule("a session ends for a reason", "Consul, sessions",
 		"A session ends when it is destroyed, when its TTL is over, or with what it depends on, and for no other reason.")
 	ruleOneHolder = NewRule("a lock has one holder", "Consul, sessions",
 		"A lock passes from nobody to a session that lives and asks for it, and back when the session releases it or ends.")
@@ -23,7 +23,7 @@ var (
 		"A key's LockIndex grows by one when its lock passes from nobody to a session, and at no other time.")
 	ruleBehavior = NewRule("what a session held goes with it", "Consul, sessions, behavior",
 		"The entry that ends a session releases the locks that it held, or deletes their keys.")
-	ruleHeldBack = NewRule("a lost lock is held back", "Consul, sessions, lock-delay; Chubby 2.4",
+	ruleDelayStarts = NewRule("a lost lock is held back", "Consul, sessions, lock-delay; Chubby 2.4",
 		"When a session ends, nobody gets its locks before its lock-delay has been declared over.")
 )
 
@@ -36,24 +36,24 @@ type locks struct {
 	sessions *sessions
 }
 
-// judge judges what an entry of a cluster's log did.
-func (c *locks) judge(id raft.ClusterID, command []byte, prev, next *state.View) {
+// checkEntry judges what an entry of a cluster's log did.
+func (c *locks) checkEntry(id raft.ClusterID, command []byte, prev, next *state.View) {
 	s := lockStep{locks: c, prev: prev, next: next, cmd: keyCommand(command), tenure: c.sessions.tenures.of(id)}
-	s.ends()
-	if next.Ahead == prev.Ahead {
-		s.keys()
-		s.written()
+	s.checkSessions()
+	if next.IndexOffset == prev.IndexOffset {
+		s.checkHolders()
+		s.checkValueStored()
 	} else {
-		s.restored()
+		s.checkRestore()
 	}
-	s.delays()
+	s.checkDelays()
 }
 
 // sessionsOf returns the sessions that these rules judge. Random users also change
 // theirs in transactions, which only the model can follow.
 func sessionsOf(v *state.View) []*kv.Session {
 	all, _ := v.KV.Sessions(nil)
-	return slices.DeleteFunc(all, func(x *kv.Session) bool { return model.Owns(x.ID) })
+	return slices.DeleteFunc(all, func(sess *kv.Session) bool { return model.Owns(sess.ID) })
 }
 
 // keysOf returns the keys that these rules judge.
@@ -65,8 +65,8 @@ func keysOf(v *state.View) []*kv.Entry {
 // keyCommand returns the command about keys in an entry. If the entry is about
 // something else, that is the zero Command, which sets the key "".
 func keyCommand(data []byte) kv.Command {
-	const keys = 1 // package server's
-	if len(data) < commandHeader || data[1] != keys {
+	const kvStore = 1 // package server's
+	if len(data) < commandHeader || data[1] != kvStore {
 		return kv.Command{}
 	}
 	c, _ := kv.DecodeCommand(data[commandHeader:])
@@ -84,50 +84,50 @@ type lockStep struct {
 // index returns the index of the entry.
 func (s *lockStep) index() raft.Index { return raft.Index(s.next.Index) }
 
-// ends judges which sessions live, and which have ended.
-func (s *lockStep) ends() {
-	for _, x := range sessionsOf(s.next) {
-		if why := broken(s.next, x); why != "" {
-			s.Fail(ruleOutlives, nil, "session %s lives at index %d, but %s", x.ID, s.index(), why)
+// checkSessions judges which sessions live, and which have ended.
+func (s *lockStep) checkSessions() {
+	for _, sess := range sessionsOf(s.next) {
+		if reason := failedDependency(s.next, sess); reason != "" {
+			s.Fail(ruleSessionDependencies, nil, "session %s lives at index %d, but %s", sess.ID, s.index(), reason)
 		}
 	}
-	for _, x := range sessionsOf(s.prev) {
-		if again, _ := s.next.KV.Session(x.ID, nil); again != nil {
+	for _, sess := range sessionsOf(s.prev) {
+		if remaining, _ := s.next.KV.Session(sess.ID, nil); remaining != nil {
 			continue
 		}
-		if destroyed := s.cmd.Op == kv.OpSessionDestroy && s.cmd.Session == x.ID; !destroyed && broken(s.next, x) == "" {
-			s.Fail(ruleReason, nil, "session %s ended at index %d, but nobody destroyed it, and its node and checks are well", x.ID, s.index())
+		if destroyed := s.cmd.Op == kv.OpSessionDestroy && s.cmd.Session == sess.ID; !destroyed && failedDependency(s.next, sess) == "" {
+			s.Fail(ruleInvalidationCause, nil, "session %s ended at index %d, but nobody destroyed it, and its node and checks are well", sess.ID, s.index())
 		}
-		if broken(s.next, x) != "" {
-			s.sessions.cut[x.ID] = true
+		if failedDependency(s.next, sess) != "" {
+			s.sessions.invalidated[sess.ID] = true
 		}
-		s.sessions.ended(s.tenure, x, s.cmd, s.index())
-		for _, key := range s.prev.KV.Held(x.ID) {
-			s.lost(x, key)
+		s.sessions.checkExpiry(s.tenure, sess, s.cmd, s.index())
+		for _, key := range s.prev.KV.Held(sess.ID) {
+			s.checkLostLock(sess, key)
 		}
 	}
 }
 
-// lost judges what became of a key whose holder has ended.
-func (s *lockStep) lost(x *kv.Session, key string) {
+// checkLostLock judges what became of a key whose holder has ended.
+func (s *lockStep) checkLostLock(sess *kv.Session, key string) {
 	e, _ := s.next.KV.Get(key, nil)
-	wrong := x.Behavior == kv.BehaviorDelete && e != nil || x.Behavior == kv.BehaviorRelease && (e == nil || e.Session != "")
+	wrong := sess.Behavior == kv.BehaviorDelete && e != nil || sess.Behavior == kv.BehaviorRelease && (e == nil || e.Session != "")
 	if wrong {
-		s.Fail(ruleBehavior, nil, "session %s, which said %s, ended at index %d, and %s is %+v", x.ID, x.Behavior, s.index(), key, e)
+		s.Fail(ruleBehavior, nil, "session %s, which said %s, ended at index %d, and %s is %+v", sess.ID, sess.Behavior, s.index(), key, e)
 	}
 	d, delayed := s.next.KV.Delay(key)
-	if delayed != (x.LockDelay > 0) || delayed && (d.For != x.LockDelay || d.Index != s.next.Shown()) {
-		s.Fail(ruleHeldBack, nil, "session %s with a lock-delay of %v ended at index %d, and %s has the delay %+v", x.ID, x.LockDelay, s.index(), key, d)
+	if delayed != (sess.LockDelay > 0) || delayed && (d.For != sess.LockDelay || d.Index != s.next.ClientIndex()) {
+		s.Fail(ruleDelayStarts, nil, "session %s with a lock-delay of %v ended at index %d, and %s has the delay %+v", sess.ID, sess.LockDelay, s.index(), key, d)
 	}
 	s.sessions.delays[key] = s.Now()
-	s.sessions.lost[key] = x
+	s.sessions.lostBy[key] = sess
 }
 
-// restored judges what a restore does to the locks: each session keeps its keys, with
+// checkRestore judges what a restore does to the locks: each session keeps its keys, with
 // their values.
-func (s *lockStep) restored() {
-	for _, x := range sessionsOf(s.prev) {
-		for _, key := range s.prev.KV.Held(x.ID) {
+func (s *lockStep) checkRestore() {
+	for _, sess := range sessionsOf(s.prev) {
+		for _, key := range s.prev.KV.Held(sess.ID) {
 			old, _ := s.prev.KV.Get(key, nil)
 			if e, _ := s.next.KV.Get(key, nil); !reflect.DeepEqual(e, old) {
 				s.Fail(ruleOneHolder, nil, "a restore changes the locked key %s from %+v to %+v", key, old, e)
@@ -136,89 +136,89 @@ func (s *lockStep) restored() {
 	}
 }
 
-// deleted notes that a key has gone while somebody may have held its lock.
-func (s *lockStep) deleted(key string) { s.sessions.deleted[key] = s.next.Shown() }
+// recordDelete notes that a key has gone while somebody may have held its lock.
+func (s *lockStep) recordDelete(key string) { s.sessions.deleted[key] = s.next.ClientIndex() }
 
-// keys judges who holds which lock.
-func (s *lockStep) keys() {
+// checkHolders judges who holds which lock.
+func (s *lockStep) checkHolders() {
 	for _, e := range keysOf(s.next) {
 		old, _ := s.prev.KV.Get(e.Key, nil)
 		if old == nil {
 			old = &kv.Entry{}
 		}
-		s.passes(old, e)
+		s.checkHolderChange(old, e)
 	}
 	if s.cmd.Op == kv.OpAcquire {
-		s.taken()
+		s.checkAcquire()
 	}
 	for _, e := range keysOf(s.prev) {
-		if again, _ := s.next.KV.Get(e.Key, nil); again == nil {
-			s.deleted(e.Key)
+		if remaining, _ := s.next.KV.Get(e.Key, nil); remaining == nil {
+			s.recordDelete(e.Key)
 		}
 	}
 }
 
-// passes judges how a lock passes from one holder to the next.
-func (s *lockStep) passes(old, e *kv.Entry) {
-	locks := old.LockIndex
+// checkHolderChange judges how a lock passes from one holder to the next.
+func (s *lockStep) checkHolderChange(old, e *kv.Entry) {
+	wantLockIndex := old.LockIndex
 	switch {
 	case old.Session == e.Session:
 	case e.Session == "":
-		lives, _ := s.next.KV.Session(old.Session, nil)
-		if released := s.cmd.Op == kv.OpRelease && s.cmd.Key == e.Key && s.cmd.Session == old.Session; !released && lives != nil {
+		holder, _ := s.next.KV.Session(old.Session, nil)
+		if released := s.cmd.Op == kv.OpRelease && s.cmd.Key == e.Key && s.cmd.Session == old.Session; !released && holder != nil {
 			s.Fail(ruleOneHolder, nil, "%s was held by session %s, which neither released it nor ended, and is free at index %d", e.Key, old.Session, s.index())
 		}
 	case old.Session != "" || s.cmd.Op != kv.OpAcquire || s.cmd.Key != e.Key || s.cmd.Session != e.Session:
 		s.Fail(ruleOneHolder, nil, "the lock of %s passes from session %q to %q at index %d", e.Key, old.Session, e.Session, s.index())
 	default:
-		locks++
-		s.sessions.passed(e)
-		if x, _ := s.prev.KV.Session(e.Session, nil); x == nil {
+		wantLockIndex++
+		s.sessions.checkNewHolder(e)
+		if sess, _ := s.prev.KV.Session(e.Session, nil); sess == nil {
 			s.Fail(ruleOneHolder, nil, "session %s, which does not live, takes the lock of %s at index %d", e.Session, e.Key, s.index())
 		}
 		if d, ok := s.prev.KV.Delay(e.Key); ok {
-			s.Fail(ruleHeldBack, nil, "session %s takes the lock of %s at index %d, which is held back since %d", e.Session, e.Key, s.index(), raft.Index(d.Index))
+			s.Fail(ruleDelayStarts, nil, "session %s takes the lock of %s at index %d, which is held back since %d", e.Session, e.Key, s.index(), raft.Index(d.Index))
 		}
 	}
-	if e.LockIndex != locks {
+	if e.LockIndex != wantLockIndex {
 		s.Fail(ruleLockIndex, nil, "the LockIndex of %s goes from %d to %d at index %d, as its holder goes from %q to %q", e.Key, old.LockIndex, e.LockIndex, s.index(), old.Session, e.Session)
 	}
 }
 
-// taken checks that a session that lives gets a lock that is free.
-func (s *lockStep) taken() {
-	x, _ := s.prev.KV.Session(s.cmd.Session, nil)
+// checkAcquire checks that a session that lives gets a lock that is free.
+func (s *lockStep) checkAcquire() {
+	sess, _ := s.prev.KV.Session(s.cmd.Session, nil)
 	_, delayed := s.prev.KV.Delay(s.cmd.Key)
 	old, _ := s.prev.KV.Get(s.cmd.Key, nil)
-	if x == nil || delayed || old != nil && old.Session != "" {
+	if sess == nil || delayed || old != nil && old.Session != "" {
 		return
 	}
-	if e, _ := s.next.KV.Get(s.cmd.Key, nil); e == nil || e.Session != x.ID {
-		s.Fail(ruleFreeLock, nil, "session %s does not get the lock of %s at index %d", x.ID, s.cmd.Key, s.index())
+	if e, _ := s.next.KV.Get(s.cmd.Key, nil); e == nil || e.Session != sess.ID {
+		s.Fail(ruleFreeLock, nil, "session %s does not get the lock of %s at index %d", sess.ID, s.cmd.Key, s.index())
 	}
 }
 
-// delays judges what is not held back any more.
-func (s *lockStep) delays() {
+// checkDelays judges what is not held back any more.
+func (s *lockStep) checkDelays() {
 	for _, t := range s.prev.KV.Timers() {
 		if t.Key == "" || model.Owns(t.Key) || s.next.KV.Running(t) {
 			continue
 		}
 		d, _ := s.prev.KV.Delay(t.Key)
 		if s.cmd.Op != kv.OpDelayOver || s.cmd.Key != t.Key || s.cmd.CAS != t.Index {
-			s.Fail(ruleHeldBack, nil, "%s is held back since index %d, and no longer at %d, though nobody said so", t.Key, raft.Index(t.Index), s.index())
+			s.Fail(ruleDelayStarts, nil, "%s is held back since index %d, and no longer at %d, though nobody said so", t.Key, raft.Index(t.Index), s.index())
 		}
-		s.sessions.delayOver(d, s.index())
+		s.sessions.checkDelayLength(d, s.index())
 	}
 }
 
-// broken says what a session depends on and does not have, or "".
-func broken(v *state.View, x *kv.Session) string {
-	if n, _ := v.Catalog.Node(x.Node, nil); n == nil {
-		return "its node " + x.Node + " is gone"
+// failedDependency says what a session depends on and does not have, or "".
+func failedDependency(v *state.View, sess *kv.Session) string {
+	if n, _ := v.Catalog.Node(sess.Node, nil); n == nil {
+		return "its node " + sess.Node + " is gone"
 	}
-	checks, _ := v.Catalog.NodeChecks(x.Node, nil)
-	for _, id := range x.Checks() {
+	checks, _ := v.Catalog.NodeChecks(sess.Node, nil)
+	for _, id := range sess.Checks() {
 		status := "gone"
 		for _, k := range checks {
 			if k.CheckID == id {

@@ -21,21 +21,21 @@ type log struct {
 	World
 	disks     *disks
 	observers *observers
-	clusters  perCluster[[]committed]
+	clusters  perCluster[[]committedEntry]
 	agents    perAgent[progress]
 }
 
-// committed is an entry that some server has applied.
-type committed struct {
+// committedEntry is an entry that some server has applied.
+type committedEntry struct {
 	raft.Entry
 	by Host // that applied it first
 }
 
 // progress is how far a server has come.
 type progress struct {
-	applied  uint64
-	ahead    uint64 // of its View
-	replaced uint64 // the index at which a snapshot or a backup took the place of its state
+	applied     uint64
+	indexOffset uint64 // of its View
+	replacedAt  uint64 // the index at which a snapshot or a backup took the place of its state
 }
 
 // applied returns the index up to which a server has applied its log.
@@ -55,28 +55,28 @@ func (c *log) Started(a Agent, _ raft.Stored, view *state.View) {
 func (c *log) Applied(a Agent, v *state.View) {
 	p, disk := c.agents.of(a), &c.disks.agent(a).written
 	if base := uint64(disk.base); base > p.applied {
-		p.applied, p.replaced = base, v.Shown() // a snapshot of the leader took the place of these entries
+		p.applied, p.replacedAt = base, v.ClientIndex() // a snapshot of the leader took the place of these entries
 	}
-	if v.Ahead > p.ahead {
-		p.ahead, p.replaced = v.Ahead, v.Shown() // a backup took the place of all keys
+	if v.IndexOffset > p.indexOffset {
+		p.indexOffset, p.replacedAt = v.IndexOffset, v.ClientIndex() // a backup took the place of all keys
 	}
 	for i := p.applied + 1; i <= v.Index; i++ {
 		e, ok := disk.entry(raft.Index(i))
 		if !ok {
-			c.Fail(ruleInLog, on(a.Host()), "applied %d, which it was never asked to write", raft.Index(i))
+			c.Fail(ruleInLog, hostNames(a.Host()), "applied %d, which it was never asked to write", raft.Index(i))
 			return
 		}
-		c.entry(a, e, v)
+		c.recordApplied(a, e, v)
 	}
 	p.applied = v.Index
 }
 
-// entry notes that a server has applied an entry. Servers apply in order, so the
+// recordApplied notes that a server has applied an entry. Servers apply in order, so the
 // entry is at most one past those that are known.
-func (c *log) entry(a Agent, e raft.Entry, v *state.View) {
+func (c *log) recordApplied(a Agent, e raft.Entry, v *state.View) {
 	known := c.clusters.of(c.disks.cluster(a))
 	if int(e.Index) > len(*known) {
-		*known = append(*known, committed{e, a.Host()})
+		*known = append(*known, committedEntry{e, a.Host()})
 		for _, o := range c.observers.committed {
 			o.Committed(a, e, v)
 		}
@@ -84,7 +84,7 @@ func (c *log) entry(a Agent, e raft.Entry, v *state.View) {
 	}
 	old := (*known)[e.Index-1]
 	if old.Term != e.Term || old.Kind != e.Kind || !bytes.Equal(old.Data, e.Data) {
-		c.Fail(ruleSafety, on(old.by, a.Host()),
+		c.Fail(ruleSafety, hostNames(old.by, a.Host()),
 			"at index %d %s applied an entry of term %d, and %s another one of term %d", e.Index, old.by.Name(), old.Term, a.Host().Name(), e.Term)
 	}
 }
@@ -102,13 +102,13 @@ var (
 type states struct {
 	World
 	disks    *disks
-	clusters perCluster[map[uint64]hashed] // by index
+	clusters perCluster[map[uint64]stateHash] // by index
 }
 
-// hashed is the state that a server had at an index.
-type hashed struct {
+// stateHash is the state that a server had at an index.
+type stateHash struct {
 	hash uint64
-	of   Host
+	host Host
 }
 
 // hashEvery is how often states are compared: at the indexes that it divides,
@@ -135,16 +135,16 @@ func (c *states) Applied(a Agent, v *state.View) {
 func (c *states) compare(a Agent, v *state.View) {
 	known := c.clusters.of(c.disks.cluster(a))
 	if *known == nil {
-		*known = map[uint64]hashed{}
+		*known = map[uint64]stateHash{}
 	}
-	now := hashed{v.Hash(), a.Host()}
+	current := stateHash{v.Hash(), a.Host()}
 	old, ok := (*known)[v.Index]
 	if !ok {
-		(*known)[v.Index] = now
+		(*known)[v.Index] = current
 		return
 	}
-	if old.hash != now.hash {
-		c.Fail(ruleSameState, on(old.of, now.of), "at index %d the hash of %s is %x, that of %s is %x", raft.Index(v.Index), old.of.Name(), old.hash, now.of.Name(), now.hash)
+	if old.hash != current.hash {
+		c.Fail(ruleSameState, hostNames(old.host, current.host), "at index %d the hash of %s is %x, that of %s is %x", raft.Index(v.Index), old.host.Name(), old.hash, current.host.Name(), current.hash)
 	}
 }
 
@@ -160,8 +160,8 @@ func (c *states) Quiet() {
 		v := a.Server().View()
 		c.compare(a, v)
 		if b := last[id]; b != nil && b.Server().View().Index != v.Index && !c.Early(ruleCatchUp, BoundLeader) {
-			was := b.Server().View().Index
-			c.Fail(ruleCatchUp, on(b.Host(), a.Host()), "%s is at index %d, %s at %d", b.Host().Name(), raft.Index(was), a.Host().Name(), raft.Index(v.Index))
+			otherIndex := b.Server().View().Index
+			c.Fail(ruleCatchUp, hostNames(b.Host(), a.Host()), "%s is at index %d, %s at %d", b.Host().Name(), raft.Index(otherIndex), a.Host().Name(), raft.Index(v.Index))
 		}
 		last[id] = a
 	}

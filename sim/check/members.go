@@ -18,11 +18,11 @@ var (
 type members struct {
 	World
 	disks  *disks
-	agents perAgent[configured]
+	agents perAgent[configState]
 }
 
-// configured is what a server's configuration was at its last event.
-type configured struct {
+// configState is what a server's configuration was at its last event.
+type configState struct {
 	index    raft.Index        // where it stands in the log,
 	term     raft.Term         // and the term of that entry
 	snapshot raft.SnapshotMeta // the last that the server took
@@ -34,40 +34,40 @@ type configured struct {
 // an entry of its own term: without that, two leaders' changes could decide with
 // majorities that do not overlap (Ongaro, raft-dev, 10 July 2015).
 func (c *members) After(a Agent, st *server.Status) {
-	h, was, log := a.Host(), c.agents.of(a), &c.disks.agent(a).written
-	before := was.index
+	h, prev, log := a.Host(), c.agents.of(a), &c.disks.agent(a).written
+	prevIndex := prev.index
 	e, ok := log.entry(st.ConfigIndex)
-	if st.ConfigIndex != before || ok && e.Kind == raft.EntryConfig && e.Term != was.term {
-		was.index, was.term = st.ConfigIndex, e.Term
-		c.told(a, st, e)
+	if st.ConfigIndex != prevIndex || ok && e.Kind == raft.EntryConfig && e.Term != prev.term {
+		prev.index, prev.term = st.ConfigIndex, e.Term
+		c.checkReported(a, st, e)
 	}
 	// A snapshot's configuration counts as of the snapshot's last entry, of whatever kind.
-	if ok && e.Term != was.term && e.Kind != raft.EntryConfig || st.ConfigIndex > st.Last {
-		c.Fail(ruleMembers, on(h), "the configuration of %s is of index %d, where its log holds no such entry any more", h.Name(), st.ConfigIndex)
+	if ok && e.Term != prev.term && e.Kind != raft.EntryConfig || st.ConfigIndex > st.Last {
+		c.Fail(ruleMembers, hostNames(h), "the configuration of %s is of index %d, where its log holds no such entry any more", h.Name(), st.ConfigIndex)
 	}
-	if !st.Leading || st.ConfigIndex <= before || before == 0 {
+	if !st.Leading || st.ConfigIndex <= prevIndex || prevIndex == 0 {
 		return
 	}
 	if !ok || e.Term != st.Term {
 		return // it was there when this server became leader
 	}
-	if before > st.Commit {
-		c.Fail(ruleOneChange, on(h),
-			"%s changes the members at %d, but the change at %d is not committed", h.Name(), st.ConfigIndex, before)
+	if prevIndex > st.Commit {
+		c.Fail(ruleOneChange, hostNames(h),
+			"%s changes the members at %d, but the change at %d is not committed", h.Name(), st.ConfigIndex, prevIndex)
 	}
 	if e, ok := log.entry(st.Commit); ok && e.Term != st.Term {
-		c.Fail(ruleOneChange, on(h),
+		c.Fail(ruleOneChange, hostNames(h),
 			"%s changes the members at %d, but has committed nothing of term %d, only up to %d of term %d", h.Name(), st.ConfigIndex, st.Term, st.Commit, e.Term)
 	}
 }
 
-// told checks that what a server tells of the members is what its log says.
-func (c *members) told(a Agent, st *server.Status, e raft.Entry) {
+// checkReported checks that what a server tells of the members is what its log says.
+func (c *members) checkReported(a Agent, st *server.Status, e raft.Entry) {
 	if e.Kind != raft.EntryConfig {
 		return // a snapshot has it
 	}
-	if config, err := raft.DecodeConfiguration(e.Data); err != nil || !same(config, st.Config) {
-		c.Fail(ruleMembers, on(a.Host()), "%s says that at index %d begin the %s; its log has the %s there", a.Host().Name(), st.ConfigIndex, st.Config, config)
+	if config, err := raft.DecodeConfiguration(e.Data); err != nil || !sameConfig(config, st.Config) {
+		c.Fail(ruleMembers, hostNames(a.Host()), "%s says that at index %d begin the %s; its log has the %s there", a.Host().Name(), st.ConfigIndex, st.Config, config)
 	}
 }
 
@@ -88,14 +88,14 @@ func (c *members) Saves(a Agent, t *server.SnapshotTask) {
 			break
 		}
 	}
-	if !same(meta.Config, want) {
-		c.Fail(ruleSnapshotMembers, on(a.Host()),
+	if !sameConfig(meta.Config, want) {
+		c.Fail(ruleSnapshotMembers, hostNames(a.Host()),
 			"%s takes a snapshot at %d with the %s; as of index %d they are the %s", a.Host().Name(), meta.Index, meta.Config, at, want)
 	}
 }
 
-// same reports whether two configurations have the same members in the same roles.
-func same(a, b raft.Configuration) bool { return includes(a, b) && includes(b, a) }
+// sameConfig reports whether two configurations have the same members in the same roles.
+func sameConfig(a, b raft.Configuration) bool { return includes(a, b) && includes(b, a) }
 
 // includes reports whether each member of b is in a, in the same role.
 func includes(a, b raft.Configuration) bool {
@@ -112,38 +112,38 @@ func includes(a, b raft.Configuration) bool {
 	return true
 }
 
-var ruleHome = NewRule("a client agent stays with its cluster", "praetor, client agents",
+var ruleSameCluster = NewRule("a client agent stays with its cluster", "praetor, client agents",
 	"A client agent is answered by the servers of one cluster, as long as anything of that is left, whomever gossip shows it beside them.")
 
-// homes checks that a client agent asks the servers of one cluster, as long as anything
+// clientClusters checks that a client agent asks the servers of one cluster, as long as anything
 // of that cluster is left: a disk with its log, be the server up or down.
-type homes struct {
+type clientClusters struct {
 	World
-	disks *disks
-	of    map[Host]raft.ClusterID // by client agent: the cluster that answered it last
+	disks    *disks
+	byClient map[Host]raft.ClusterID // by client agent: the cluster that answered it last
 }
 
 // Served judges that a server is about to answer a client agent.
-func (c *homes) Served(client Host, by Agent) {
-	home, cluster := c.of[client], by.Server().Status().Cluster
+func (c *clientClusters) Served(client Host, srv Agent) {
+	previous, cluster := c.byClient[client], srv.Server().Status().Cluster
 	switch {
 	case cluster == 0:
-		c.Fail(ruleHome, on(client, by.Host()), "%s answers %s and is part of no cluster", by.Host().Name(), client.Name())
-	case home != 0 && home != cluster && c.isLeft(home):
-		c.Fail(ruleHome, on(client, by.Host()),
-			"%s of cluster %x answers %s, which was answered by cluster %x before", by.Host().Name(), uint64(cluster), client.Name(), uint64(home))
+		c.Fail(ruleSameCluster, hostNames(client, srv.Host()), "%s answers %s and is part of no cluster", srv.Host().Name(), client.Name())
+	case previous != 0 && previous != cluster && c.clusterExists(previous):
+		c.Fail(ruleSameCluster, hostNames(client, srv.Host()),
+			"%s of cluster %x answers %s, which was answered by cluster %x before", srv.Host().Name(), uint64(cluster), client.Name(), uint64(previous))
 	}
-	if c.of == nil {
-		c.of = map[Host]raft.ClusterID{}
+	if c.byClient == nil {
+		c.byClient = map[Host]raft.ClusterID{}
 	}
-	c.of[client] = cluster
+	c.byClient[client] = cluster
 }
 
 // Forgot notes that a client agent does not know its cluster any more.
-func (c *homes) Forgot(client Host) { delete(c.of, client) }
+func (c *clientClusters) Forgot(client Host) { delete(c.byClient, client) }
 
-// isLeft reports whether a server that has not left for good has a log of the cluster.
-func (c *homes) isLeft(id raft.ClusterID) bool {
+// clusterExists reports whether a server that has not left for good has a log of the cluster.
+func (c *clientClusters) clusterExists(id raft.ClusterID) bool {
 	for _, h := range c.Hosts() {
 		if l := c.disks.host(h); l != nil && !h.Left() && l.durable.Hard.Cluster == id && l.durable.Last() > 0 {
 			return true

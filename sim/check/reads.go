@@ -27,8 +27,8 @@ type order struct {
 
 // floors are the highest indexes that the clients of a group of servers were told.
 type floors struct {
-	of  map[string]int // where each key stands in all
-	all []history.Floor
+	position map[string]int // where each key stands in all
+	all      []history.Floor
 }
 
 func (c *order) group(n int) *floors {
@@ -37,16 +37,16 @@ func (c *order) group(n int) *floors {
 		if c.groups == nil {
 			c.groups = map[int]*floors{}
 		}
-		f = &floors{of: map[string]int{}}
+		f = &floors{position: map[string]int{}}
 		c.groups[n] = f
 	}
 	return f
 }
 
-// below returns the floors of the keys that an operation is about.
-func (f *floors) below(op *history.Op) (list []history.Floor) {
+// forOp returns the floors of the keys that an operation is about.
+func (f *floors) forOp(op *history.Op) (list []history.Floor) {
 	if op.Kind.One() {
-		if i, ok := f.of[op.Key]; ok {
+		if i, ok := f.position[op.Key]; ok {
 			return []history.Floor{f.all[i]}
 		}
 		return []history.Floor{{Key: op.Key}}
@@ -61,30 +61,30 @@ func (f *floors) below(op *history.Op) (list []history.Floor) {
 
 // raise raises the floor of a key.
 func (f *floors) raise(key string, index uint64) {
-	i, ok := f.of[key]
+	i, ok := f.position[key]
 	if !ok {
 		i = len(f.all)
-		f.of[key] = i
+		f.position[key] = i
 		f.all = append(f.all, history.Floor{Key: key})
 	}
 	f.all[i].Index = max(f.all[i].Index, index)
 }
 
 // Begun notes what an operation must not fall behind.
-func (c *order) Begun(op *history.Op) { op.Floor = c.group(op.Group).below(op) }
+func (c *order) Begun(op *history.Op) { op.Floor = c.group(op.Group).forOp(op) }
 
 // Answered compares an operation with what was known when it began.
 func (c *order) Answered(op *history.Op, _ Agent) {
 	switch {
 	case op.Kind.Writes():
-		c.wrote(op)
+		c.checkWrite(op)
 	case op.Mode != state.Stale:
-		c.saw(op)
+		c.checkRead(op)
 	}
 }
 
-// wrote judges a write.
-func (c *order) wrote(op *history.Op) {
+// checkWrite judges a write.
+func (c *order) checkWrite(op *history.Op) {
 	if op.Outcome != history.Acked && op.Outcome != history.Unmet {
 		return
 	}
@@ -98,8 +98,8 @@ func (c *order) wrote(op *history.Op) {
 	}
 }
 
-// saw judges a read that must be as new as any other answer.
-func (c *order) saw(op *history.Op) {
+// checkRead judges a read that must be as new as any other answer.
+func (c *order) checkRead(op *history.Op) {
 	for _, f := range op.Floor {
 		if index := op.IndexOf(f.Key); index < f.Index {
 			c.Fail(ruleReadsOrder, []string{op.Via}, "%v, but %s was at index %d before it began at %.6fs", op, f.Key, f.Index, op.Begin.Seconds())
@@ -114,7 +114,7 @@ func (c *order) saw(op *history.Op) {
 	}
 }
 
-var ruleMoment = NewRule("a list is one moment", "Consul, KV store, recurse",
+var ruleListSnapshot = NewRule("a list is one moment", "Consul, KV store, recurse",
 	"A list shows all of its keys, and no others, as they were at one index of the log.")
 
 // lists checks that a list is one moment of the store: there was an index of the log
@@ -135,7 +135,7 @@ func (c *lists) Answered(op *history.Op, a Agent) {
 	for _, l := range c.writes.keys(a).read(op) {
 		v, ok := l.seenBy(op)
 		if !ok {
-			c.Fail(ruleMoment, []string{op.Via}, "%v, but %s was never so", op, l.key)
+			c.Fail(ruleListSnapshot, []string{op.Via}, "%v, but %s was never so", op, l.key)
 			return
 		}
 		if v.index > from {
@@ -146,11 +146,11 @@ func (c *lists) Answered(op *history.Op, a Agent) {
 		}
 	}
 	if from >= before {
-		c.Fail(ruleMoment, []string{op.Via}, "%v: %s is from index %d on, but %s was so only before %d", op, newest, from, oldest, before)
+		c.Fail(ruleListSnapshot, []string{op.Via}, "%v: %s is from index %d on, but %s was so only before %d", op, newest, from, oldest, before)
 	}
 	for i, f := range op.Found {
 		if !strings.HasPrefix(f.Key, op.Key) || i > 0 && op.Found[i-1].Key >= f.Key {
-			c.Fail(ruleMoment, []string{op.Via}, "%v: %s has no place in it", op, f.Key)
+			c.Fail(ruleListSnapshot, []string{op.Via}, "%v: %s has no place in it", op, f.Key)
 		}
 	}
 }
@@ -161,11 +161,11 @@ func (l *timeline) seenBy(op *history.Op) (version, bool) {
 	for _, f := range op.Found {
 		if f.Key == l.key {
 			v := l.at(f.Index)
-			return v, v.there && v.index == f.Index
+			return v, v.exists && v.index == f.Index
 		}
 	}
 	for i := len(l.versions) - 1; i >= 0; i-- {
-		if v := l.versions[i]; !v.there && v.index <= op.Index {
+		if v := l.versions[i]; !v.exists && v.index <= op.Index {
 			return v, true
 		}
 	}

@@ -18,27 +18,27 @@ var (
 // the agent of the catalog.
 type registry struct {
 	World
-	agents perAgent[registered]
+	agents perAgent[registryState]
 }
 
-// registered is what is known of one agent.
-type registered struct {
-	checks map[string]*results // by ID
-	held   map[string]string   // what the catalog has said or acknowledged, by "service ID" or "check ID"
+// registryState is what is known of one agent.
+type registryState struct {
+	checks    map[string]*results // by ID
+	inCatalog map[string]string   // what the catalog has said or acknowledged, by "service ID" or "check ID"
 }
 
 // results is what a check was told. Times are by the agent's clock.
 type results struct {
-	status    string // "" until a result has counted
-	good, bad int    // results in a row
-	last      time.Duration
-	critical  time.Duration // since when the status is; 0: it is not
+	status              string // "" until a result has counted
+	successes, failures int    // results in a row
+	updatedAt           time.Duration
+	criticalSince       time.Duration // since when the status is; 0: it is not
 }
 
-func (c *registry) of(a Agent) *registered {
+func (c *registry) of(a Agent) *registryState {
 	r := c.agents.of(a)
 	if r.checks == nil {
-		r.checks, r.held = map[string]*results{}, map[string]string{}
+		r.checks, r.inCatalog = map[string]*results{}, map[string]string{}
 	}
 	return r
 }
@@ -48,24 +48,24 @@ func (c *registry) Result(a Agent, id, status string) {
 	if c == nil {
 		return
 	}
-	for _, k := range a.Checks() {
-		if k.Definition.ID != id {
+	for _, chk := range a.Checks() {
+		if chk.Definition.ID != id {
 			continue
 		}
-		r, policy := c.of(a).checks[id], k.Definition.Policy
+		r, policy := c.of(a).checks[id], chk.Definition.Policy
 		if r == nil {
 			r = &results{}
 			c.of(a).checks[id] = r
 		}
-		if r.last = a.Now(); status == catalog.Critical {
-			r.good, r.bad = 0, r.bad+1
+		if r.updatedAt = a.Now(); status == catalog.Critical {
+			r.successes, r.failures = 0, r.failures+1
 		} else {
-			r.good, r.bad = r.good+1, 0
+			r.successes, r.failures = r.successes+1, 0
 		}
 		switch {
-		case r.good >= max(1, policy.SuccessBeforePassing), r.bad >= max(1, policy.FailuresBeforeCritical):
+		case r.successes >= max(1, policy.SuccessBeforePassing), r.failures >= max(1, policy.FailuresBeforeCritical):
 			r.status = status
-		case policy.FailuresBeforeWarning > 0 && r.bad >= policy.FailuresBeforeWarning:
+		case policy.FailuresBeforeWarning > 0 && r.failures >= policy.FailuresBeforeWarning:
 			r.status = catalog.Warning
 		}
 	}
@@ -76,9 +76,9 @@ func (c *registry) Registers(a Agent, def local.Service) {
 	if c == nil {
 		return
 	}
-	for _, k := range def.Checks {
-		if r := c.of(a).checks[k.ID]; r != nil {
-			r.last = a.Now()
+	for _, chk := range def.Checks {
+		if r := c.of(a).checks[chk.ID]; r != nil {
+			r.updatedAt = a.Now()
 		}
 	}
 }
@@ -88,15 +88,15 @@ func (c *registry) Answered(a Agent, call local.Call, v local.View, err error) {
 	if c == nil {
 		return
 	}
-	held := c.of(a).held
+	inCatalog := c.of(a).inCatalog
 	switch {
 	case err != nil:
 		return
 	case call.Kind == local.Fetch:
-		clear(held)
+		clear(inCatalog)
 	case call.Kind == local.Deregister:
-		delete(held, "service "+call.Deregistration.ServiceID)
-		delete(held, "check "+call.Deregistration.CheckID)
+		delete(inCatalog, "service "+call.Deregistration.ServiceID)
+		delete(inCatalog, "check "+call.Deregistration.CheckID)
 	}
 	if s := call.Registration.Service; s != nil {
 		v.Services = append(v.Services, s)
@@ -105,10 +105,10 @@ func (c *registry) Answered(a Agent, call local.Call, v local.View, err error) {
 		v.Checks = append(v.Checks, &call.Registration.Checks[i])
 	}
 	for _, s := range v.Services {
-		held["service "+s.ID] = serviceText(s)
+		inCatalog["service "+s.ID] = describeService(s)
 	}
 	for _, k := range v.Checks {
-		held["check "+k.CheckID] = checkText(k)
+		inCatalog["check "+k.CheckID] = describeCheck(k)
 	}
 }
 
@@ -118,26 +118,26 @@ func (c *registry) Changed(a Agent) {
 		return
 	}
 	r, exists := c.of(a), map[string]bool{}
-	synced := func(what, text string) {
-		if r.held[what] != text {
-			c.Fail(ruleInSync, on(a.Host()), "%s takes %s for written; the catalog has said: %s", a.Host().Name(), text, r.held[what])
+	checkSynced := func(key, text string) {
+		if r.inCatalog[key] != text {
+			c.Fail(ruleInSync, hostNames(a.Host()), "%s takes %s for written; the catalog has said: %s", a.Host().Name(), text, r.inCatalog[key])
 		}
 	}
 	for _, s := range a.Services() {
 		if exists["service "+s.Service.ID] = true; s.Synced {
-			synced("service "+s.Service.ID, serviceText(&s.Service))
+			checkSynced("service "+s.Service.ID, describeService(&s.Service))
 		}
 	}
-	for _, k := range a.Checks() {
-		id := k.Definition.ID
-		if exists[id] = true; k.Synced {
-			synced("check "+id, checkText(&k.Check))
+	for _, chk := range a.Checks() {
+		id := chk.Definition.ID
+		if exists[id] = true; chk.Synced {
+			checkSynced("check "+id, describeCheck(&chk.Check))
 		}
-		if of := k.Definition.ServiceID; of != "" && !exists["service "+of] {
-			c.Fail(ruleRegistered, on(a.Host()), "%s has the check %s, but not its service %s", a.Host().Name(), id, of)
+		if serviceID := chk.Definition.ServiceID; serviceID != "" && !exists["service "+serviceID] {
+			c.Fail(ruleRegistered, hostNames(a.Host()), "%s has the check %s, but not its service %s", a.Host().Name(), id, serviceID)
 		}
-		if told := r.checks[id]; told != nil && told.status != "" {
-			c.status(a, told, k)
+		if res := r.checks[id]; res != nil && res.status != "" {
+			c.checkStatus(a, res, chk)
 		}
 	}
 	(&aliases{c.World}).Sampled(a)
@@ -148,25 +148,25 @@ func (c *registry) Changed(a Agent) {
 	}
 }
 
-// status compares the status of a check with its results.
-func (c *registry) status(a Agent, r *results, k local.CheckState) {
-	h, ttl := a.Host(), k.Definition.Probe.TTL
+// checkStatus compares the status of a check with its results.
+func (c *registry) checkStatus(a Agent, r *results, chk local.CheckState) {
+	h, ttl := a.Host(), chk.Definition.Probe.TTL
 	late := func(due time.Duration) bool { // an agent that stood still gives its checks more time
-		return a.Now() > due+time.Second && h.Well(c.Now()-(a.Now()-r.last)*9/8-ttl-k.Definition.Policy.DeregisterAfter)
+		return a.Now() > due+time.Second && h.Well(c.Now()-(a.Now()-r.updatedAt)*9/8-ttl-chk.Definition.Policy.DeregisterAfter)
 	}
-	if ttl > 0 && (a.Now() >= r.last+ttl && k.Check.Status == catalog.Critical || late(r.last+ttl)) {
+	if ttl > 0 && (a.Now() >= r.updatedAt+ttl && chk.Check.Status == catalog.Critical || late(r.updatedAt+ttl)) {
 		r.status = catalog.Critical
 	}
-	if k.Check.Status != r.status {
-		c.Fail(ruleResults, on(h), "%s is %s; its results make it %s, and the last came %v ago", k.Definition.ID, k.Check.Status, r.status, a.Now()-r.last)
+	if chk.Check.Status != r.status {
+		c.Fail(ruleResults, hostNames(h), "%s is %s; its results make it %s, and the last came %v ago", chk.Definition.ID, chk.Check.Status, r.status, a.Now()-r.updatedAt)
 	}
-	switch after := k.Definition.Policy.DeregisterAfter; {
+	switch after := chk.Definition.Policy.DeregisterAfter; {
 	case r.status != catalog.Critical:
-		r.critical = 0
-	case r.critical == 0:
-		r.critical = a.Now()
-	case after > 0 && late(r.critical+after):
-		c.Fail(ruleResults, on(h), "%s has been critical for %v, and its service is still there", k.Definition.ID, a.Now()-r.critical)
+		r.criticalSince = 0
+	case r.criticalSince == 0:
+		r.criticalSince = a.Now()
+	case after > 0 && late(r.criticalSince+after):
+		c.Fail(ruleResults, hostNames(h), "%s has been critical for %v, and its service is still there", chk.Definition.ID, a.Now()-r.criticalSince)
 	}
 }
 

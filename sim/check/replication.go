@@ -28,7 +28,7 @@ func (c *overwrites) Writes(a Agent, w raft.Write) {
 	}
 	first, log := w.Entries[0], &c.disks.agent(a).written
 	if old, ok := log.entry(first.Index); ok && old.Term == first.Term {
-		c.Fail(ruleOverwrite, on(a.Host()),
+		c.Fail(ruleOverwrite, hostNames(a.Host()),
 			"%s overwrites the log from %d on, where it has the same entry of term %d already, and %d more", a.Host().Name(), first.Index, old.Term, log.Last()-first.Index)
 	}
 }
@@ -39,13 +39,15 @@ func (c *overwrites) Writes(a Agent, w raft.Write) {
 // for which the leader has just stopped to work.
 type transfers struct {
 	World
-	disks *disks
-	ends  perAgent[raft.Index] // of each log, before the event under way
+	disks     *disks
+	lastIndex perAgent[raft.Index] // of each log, before the event under way
 }
 
 // After notes where the log ends. What the leader appends in the event in which it
 // tells the target to campaign comes after that.
-func (c *transfers) After(a Agent, _ *server.Status) { *c.ends.of(a) = c.disks.agent(a).written.Last() }
+func (c *transfers) After(a Agent, _ *server.Status) {
+	*c.lastIndex.of(a) = c.disks.agent(a).written.Last()
+}
 
 // Sends judges a message.
 func (c *transfers) Sends(a Agent, m server.PeerMessage) {
@@ -56,16 +58,16 @@ func (c *transfers) Sends(a Agent, m server.PeerMessage) {
 	if _, ok := m.Body.Raft.Body.(raft.TimeoutNow); !ok || !st.Leading {
 		return // a leader that has left the configuration tells the server that is nearest
 	}
-	h := hostWith(c, m.Body.Raft.To)
+	h := hostByID(c, m.Body.Raft.To)
 	if h == nil {
 		return
 	}
 	if to := h.Agent(); to != nil && to.Server() != nil && to.Server().Status().Term > st.Term {
 		return // the leader was deposed and does not know it yet; the log has gone on with its successor
 	}
-	last, ok := c.disks.agent(a).written.entry(*c.ends.of(a))
+	last, ok := c.disks.agent(a).written.entry(*c.lastIndex.of(a))
 	if target := c.disks.host(h); ok && target != nil && !target.durable.holds(last) {
-		c.Fail(ruleTransfer, on(a.Host(), h),
+		c.Fail(ruleTransfer, hostNames(a.Host(), h),
 			"%s has the log up to %d and tells %s to campaign, which has it up to %d", a.Host().Name(), last.Index, h.Name(), target.durable.Last())
 	}
 }

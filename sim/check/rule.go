@@ -19,9 +19,9 @@ type Rule struct {
 var rules []*Rule
 
 // NewRule declares a rule. Each rule is a variable beside the code that checks it.
-func NewRule(name, section, says string) *Rule {
+func NewRule(name, section, description string) *Rule {
 	file, _, _ := strings.Cut(Caller(1), ":")
-	r := &Rule{Name: name, Section: section, File: file, Says: says}
+	r := &Rule{Name: name, Section: section, File: file, Says: description}
 	if slices.ContainsFunc(rules, func(old *Rule) bool { return old.Name == name }) {
 		panic("check: the rule " + name + " is declared twice")
 	}

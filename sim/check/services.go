@@ -14,9 +14,9 @@ var (
 		"What was registered with an agent is there until somebody takes it back or its check asks for that, over restarts of the agent, too.")
 	ruleStatus = NewRule("an agent knows how its services are", "praetor, local state",
 		"The status of a check follows what is true of the service, within its interval or TTL.")
-	ruleCopy = NewRule("agent and catalog agree", "praetor, anti-entropy",
+	ruleCatalogMatchesAgent = NewRule("agent and catalog agree", "praetor, anti-entropy",
 		"The agent is the truth and the catalog the copy: what the catalog has of a node becomes what the node's agent has.")
-	ruleSoon = NewRule("what is not written yet is written soon", "praetor, anti-entropy",
+	ruleSyncRetry = NewRule("what is not written yet is written soon", "praetor, anti-entropy",
 		"An agent repeats a write to the catalog that failed.")
 	ruleDeregisters = NewRule("no agent deregisters a service that is registered with it", "praetor, anti-entropy",
 		"An agent takes a service out of the catalog only after it was taken back from the agent.")
@@ -39,48 +39,48 @@ func (c *services) Quiet() {
 		l := leader.Host()
 		for _, a := range agents(c) {
 			if h := a.Host(); h.Pool() == l.Pool() && h.Group() == l.Group() && !c.Failed() {
-				c.agent(a)
-				c.copy(leader, a)
+				c.checkAgent(a)
+				c.checkCatalog(leader, a)
 			}
 		}
 	}
 }
 
-// agent checks that an agent knows the instances on its host that are registered, and
+// checkAgent checks that an agent knows the instances on its host that are registered, and
 // how they are.
-func (c *services) agent(a Agent) {
-	h, checks, known := a.Host(), a.Checks(), a.Services()
+func (c *services) checkAgent(a Agent) {
+	h, checks, agentServices := a.Host(), a.Checks(), a.Services()
 	for _, i := range h.Instances() {
 		id := i.Definition.Spec.ID
-		knows := slices.ContainsFunc(known, func(s local.ServiceState) bool { return s.Service.ID == id })
-		if knows != (i.Registered > 0) {
-			c.Fail(ruleRegistered, on(h), "%s is registered: %v; but the agent has it: %v", id, i.Registered > 0, knows)
+		found := slices.ContainsFunc(agentServices, func(s local.ServiceState) bool { return s.Service.ID == id })
+		if found != (i.Registered > 0) {
+			c.Fail(ruleRegistered, hostNames(h), "%s is registered: %v; but the agent has it: %v", id, i.Registered > 0, found)
 			return
 		}
-		if k := i.check(); k != nil && knows {
+		if k := i.check(); k != nil && found {
 			n := slices.IndexFunc(checks, func(s local.CheckState) bool { return s.Definition.ID == k.ID })
-			if n < 0 || checks[n].Check.Status != i.truth() && !c.Early(ruleStatus, boundStatus(k)) {
-				c.Fail(ruleStatus, on(h), "%s is %s, but the agent has %v", id, i.truth(), checkTexts(checks))
+			if n < 0 || checks[n].Check.Status != i.wantStatus() && !c.Early(ruleStatus, boundStatus(k)) {
+				c.Fail(ruleStatus, hostNames(h), "%s is %s, but the agent has %v", id, i.wantStatus(), describeChecks(checks))
 				return
 			}
 		}
 	}
 }
 
-// copy compares what the catalog of the leader has of a node with what its agent has.
-func (c *services) copy(leader, a Agent) {
+// checkCatalog compares what the catalog of the leader has of a node with what its agent has.
+func (c *services) checkCatalog(leader, a Agent) {
 	h := a.Host()
-	has, want := catalogTexts(leader.Server().View().Catalog, h.Name()), agentTexts(a)
-	if !slices.Equal(has, want) && !c.Early(ruleCopy, BoundCatalog) {
-		c.Fail(ruleCopy, on(h, leader.Host()), "the agent has %s, the catalog %s", listText(want), listText(has))
+	got, want := describeCatalog(leader.Server().View().Catalog, h.Name()), describeAgent(a)
+	if !slices.Equal(got, want) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
+		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent has %s, the catalog %s", formatList(want), formatList(got))
 	}
 	nodes := leader.Server().View().Catalog
-	if n, _ := nodes.Node(h.Name(), nil); n != nil && (n.ID != a.Self().ID || n.Address != a.Self().Addr.Addr().String()) && !c.Early(ruleCopy, BoundCatalog) {
-		c.Fail(ruleCopy, on(h, leader.Host()), "the agent is %s at %v, the catalog has %s at %s", a.Self().ID, a.Self().Addr, n.ID, n.Address)
+	if n, _ := nodes.Node(h.Name(), nil); n != nil && (n.ID != a.Self().ID || n.Address != a.Self().Addr.Addr().String()) && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
+		c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the agent is %s at %v, the catalog has %s at %s", a.Self().ID, a.Self().Addr, n.ID, n.Address)
 	}
 	for _, k := range a.Checks() {
-		if copied := nodes.Check(h.Name(), k.Check.CheckID); copied != nil && copied.Output != k.Check.Output && !c.Early(ruleCopy, BoundCatalog) {
-			c.Fail(ruleCopy, on(h, leader.Host()), "the output of %s is %q, and in the catalog %q", copied.CheckID, k.Check.Output, copied.Output)
+		if inCatalog := nodes.Check(h.Name(), k.Check.CheckID); inCatalog != nil && inCatalog.Output != k.Check.Output && !c.Early(ruleCatalogMatchesAgent, BoundCatalog) {
+			c.Fail(ruleCatalogMatchesAgent, hostNames(h, leader.Host()), "the output of %s is %q, and in the catalog %q", inCatalog.CheckID, k.Check.Output, inCatalog.Output)
 		}
 	}
 }
@@ -88,25 +88,25 @@ func (c *services) copy(leader, a Agent) {
 // Reloads is told that an agent is about to read files with so many services. The
 // function that it returns judges the outcome.
 func (c *services) Reloads(a Agent, services int) func() {
-	split := func() (api []string, filed int) {
+	split := func() (fromAPI []string, fromFiles int) {
 		for _, s := range a.Services() {
 			if s.Source == local.FromFile {
-				filed++
+				fromFiles++
 			} else {
-				api = append(api, s.Service.ID)
+				fromAPI = append(fromAPI, s.Service.ID)
 			}
 		}
 		for _, k := range a.Checks() {
 			if k.Definition.Source == local.FromAPI {
-				api = append(api, k.Definition.ID)
+				fromAPI = append(fromAPI, k.Definition.ID)
 			}
 		}
-		return api, filed
+		return fromAPI, fromFiles
 	}
 	before, _ := split()
 	return func() {
-		if after, filed := split(); !slices.Equal(before, after) || filed != services {
-			c.Fail(ruleRegistered, on(a.Host()), "it had %v from the API; after a reload of %d services it has %v, and %d from files", before, services, after, filed)
+		if after, fromFiles := split(); !slices.Equal(before, after) || fromFiles != services {
+			c.Fail(ruleRegistered, hostNames(a.Host()), "it had %v from the API; after a reload of %d services it has %v, and %d from files", before, services, after, fromFiles)
 		}
 	}
 }
@@ -123,8 +123,8 @@ func (c *services) Calls(a Agent, call local.Call) {
 	}
 	for _, i := range a.Host().Instances() {
 		if i.Definition.Spec.ID == d.ServiceID && i.Registered > 0 {
-			c.Fail(ruleDeregisters, on(a.Host()),
-				"it takes %s out, which is registered since %.6fs and %s since %.6fs", d.ServiceID, i.Registered.Seconds(), i.truth(), i.Since.Seconds())
+			c.Fail(ruleDeregisters, hostNames(a.Host()),
+				"it takes %s out, which is registered since %.6fs and %s since %.6fs", d.ServiceID, i.Registered.Seconds(), i.wantStatus(), i.Since.Seconds())
 		}
 	}
 }
@@ -140,43 +140,43 @@ func (c *services) Called(a Agent, call local.Call, err error) {
 	if err != nil {
 		a.Later(boundRetry, func() {
 			if *c.calls.of(a) == calls && !h.Leaving() {
-				c.Fail(ruleSoon, on(h), "%s has not called the servers again since a write of it failed %v ago: %v", h.Name(), boundRetry, err)
+				c.Fail(ruleSyncRetry, hostNames(h), "%s has not called the servers again since a write of it failed %v ago: %v", h.Name(), boundRetry, err)
 			}
 		})
 	}
 }
 
-// catalogTexts describes the services and checks that a node's agent has put into a
+// describeCatalog describes the services and checks that a node's agent has put into a
 // catalog, sorted.
-func catalogTexts(nodes *catalog.State, node string) (texts []string) {
+func describeCatalog(nodes *catalog.State, node string) (descs []string) {
 	_, services, _ := nodes.NodeServices(node, nil)
 	checks, _ := nodes.NodeChecks(node, nil)
 	for _, s := range services {
 		if s.ID != "consul" {
-			texts = append(texts, serviceText(s))
+			descs = append(descs, describeService(s))
 		}
 	}
 	for _, k := range checks {
 		if k.CheckID != catalog.SerfHealth {
-			texts = append(texts, checkText(k))
+			descs = append(descs, describeCheck(k))
 		}
 	}
-	slices.Sort(texts)
-	return texts
+	slices.Sort(descs)
+	return descs
 }
 
-// agentTexts describes the services and checks of an agent, sorted.
-func agentTexts(a Agent) []string {
-	texts := checkTexts(a.Checks())
+// describeAgent describes the services and checks of an agent, sorted.
+func describeAgent(a Agent) []string {
+	descs := describeChecks(a.Checks())
 	for _, s := range a.Services() {
-		texts = append(texts, serviceText(&s.Service))
+		descs = append(descs, describeService(&s.Service))
 	}
-	slices.Sort(texts)
-	return texts
+	slices.Sort(descs)
+	return descs
 }
 
-// serviceText describes all that an agent decides of a service.
-func serviceText(s *catalog.Service) string {
+// describeService describes all that an agent decides of a service.
+func describeService(s *catalog.Service) string {
 	text := fmt.Sprintf("service %s (%s, port %d, tags %v", s.ID, s.Service, s.Port, s.Tags)
 	if s.Address != "" {
 		text += ", at " + s.Address
@@ -187,22 +187,22 @@ func serviceText(s *catalog.Service) string {
 	return text + ")"
 }
 
-// checkText describes all that an agent decides of a check, but for its output, which may
+// describeCheck describes all that an agent decides of a check, but for its output, which may
 // come late.
-func checkText(c *catalog.Check) string {
+func describeCheck(c *catalog.Check) string {
 	return fmt.Sprintf("check %s of %q: %s (%s)", c.CheckID, c.ServiceID, c.Status, strings.Join([]string{c.Name, c.Type, c.Interval, c.Timeout, c.Notes}, "|"))
 }
 
-func checkTexts(cs []local.CheckState) (texts []string) {
+func describeChecks(cs []local.CheckState) (descs []string) {
 	for _, c := range cs {
-		texts = append(texts, checkText(&c.Check))
+		descs = append(descs, describeCheck(&c.Check))
 	}
-	return texts
+	return descs
 }
 
-func listText(texts []string) string {
-	if len(texts) == 0 {
+func formatList(items []string) string {
+	if len(items) == 0 {
 		return "nothing"
 	}
-	return strings.Join(texts, "; ")
+	return strings.Join(items, "; ")
 }

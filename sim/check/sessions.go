@@ -17,7 +17,7 @@ var (
 		"A lock-delay is not over before its time has passed, whoever leads.")
 	ruleDelayEnds = NewRule("a lock-delay ends", "Consul, sessions, lock-delay",
 		"Once nothing fails, whoever leads declares each lock-delay over.")
-	ruleAlways = NewRule("one holder, always", "praetor, leases of the client",
+	ruleLeaseOverlap = NewRule("one holder, always", "praetor, leases of the client",
 		"Whatever becomes of a holder's node, its checks or the keys, nobody else gets the lock before the holder must know: for its TTL, or its lock-delay if it has checks and that is shorter.")
 	ruleHeldLock = NewRule("nobody else gets a lock that is held", "Chubby 2.4",
 		"While a client renews its session in time, and what that depends on is well, nobody else is told that it has the client's lock.")
@@ -31,42 +31,42 @@ type sessions struct {
 	stores  *stores
 	tenures perCluster[tenure]
 
-	destroyed map[string]bool          // sessions that somebody asked to end
-	cut       map[string]bool          // sessions that ended with what they depended on
-	trusted   map[string]time.Duration // by session: when the last request began whose answer said that it lives
-	asked     map[string]time.Duration // by session: when the last request that may have renewed it ended
-	delays    map[string]time.Duration // by key: since when it is held back
-	deleted   map[string]uint64        // by key: the index at which it was deleted last
-	lost      map[string]*kv.Session   // by key: the last session that ended while it held the lock
+	destroyed   map[string]bool          // sessions that somebody asked to end
+	invalidated map[string]bool          // sessions that ended with what they depended on
+	renewedAt   map[string]time.Duration // by session: when the last request began whose answer said that it lives
+	attemptedAt map[string]time.Duration // by session: when the last request that may have renewed it ended
+	delays      map[string]time.Duration // by key: since when it is held back
+	deleted     map[string]uint64        // by key: the index at which it was deleted last
+	lostBy      map[string]*kv.Session   // by key: the last session that ended while it held the lock
 }
 
 func newSessions(w World, d *disks) *sessions {
 	return &sessions{
-		World: w, disks: d, destroyed: map[string]bool{}, cut: map[string]bool{},
-		trusted: map[string]time.Duration{}, asked: map[string]time.Duration{}, delays: map[string]time.Duration{},
-		deleted: map[string]uint64{}, lost: map[string]*kv.Session{},
+		World: w, disks: d, destroyed: map[string]bool{}, invalidated: map[string]bool{},
+		renewedAt: map[string]time.Duration{}, attemptedAt: map[string]time.Duration{}, delays: map[string]time.Duration{},
+		deleted: map[string]uint64{}, lostBy: map[string]*kv.Session{},
 	}
 }
 
 // Use is told that somebody uses sessions or locks. Without that nothing is checked.
-func (c *sessions) Use() { c.stores.used = true }
+func (c *sessions) Use() { c.stores.enabled = true }
 
 // Destroys is told that somebody asks for the end of a session.
 func (c *sessions) Destroys(session string) { c.destroyed[session] = true }
 
 // Renewed is told what came of a request that begins or renews a session, whether or
 // not its client still waits for the answer.
-func (c *sessions) Renewed(session string, begin time.Duration, done bool) {
-	c.asked[session] = c.Now() // also if it came to nothing, for all that anybody knows
-	if done {
-		c.trusted[session] = max(c.trusted[session], begin)
+func (c *sessions) Renewed(session string, start time.Duration, succeeded bool) {
+	c.attemptedAt[session] = c.Now() // also if it came to nothing, for all that anybody knows
+	if succeeded {
+		c.renewedAt[session] = max(c.renewedAt[session], start)
 	}
 }
 
 // tenure is since when one leader has a lease without a gap. A leader that is elected
 // again begins anew, and so do the times of its sessions.
 type tenure struct {
-	of          Host
+	host        Host
 	life        int
 	term        raft.Term
 	since, last time.Duration
@@ -81,29 +81,29 @@ func (c *sessions) After(a Agent, st *server.Status) {
 		return
 	}
 	t := c.tenures.of(c.disks.cluster(a))
-	if t.of != a.Host() || t.life != a.Life() || t.term != st.Term || c.Now()-t.last > leaseGap {
-		*t = tenure{of: a.Host(), life: a.Life(), term: st.Term, since: c.Now()}
+	if t.host != a.Host() || t.life != a.Life() || t.term != st.Term || c.Now()-t.last > leaseGap {
+		*t = tenure{host: a.Host(), life: a.Life(), term: st.Term, since: c.Now()}
 	}
 	t.last = c.Now()
 }
 
-// boundEnd is how long the end of a session may take on its way through the log, over
+// boundExpiry is how long the end of a session may take on its way through the log, over
 // slow links and disks, and how long an election may take.
-const boundEnd = 5 * time.Second
+const boundExpiry = 5 * time.Second
 
-// ended judges the end of a session whose TTL is over: Consul promises not to end a
+// checkExpiry judges the end of a session whose TTL is over: Consul promises not to end a
 // session before that, counted from the last renewal.
-func (c *sessions) ended(t *tenure, x *kv.Session, by kv.Command, index raft.Index) {
-	if by.Op != kv.OpSessionDestroy || by.Session != x.ID || c.destroyed[x.ID] {
+func (c *sessions) checkExpiry(t *tenure, sess *kv.Session, cmd kv.Command, index raft.Index) {
+	if cmd.Op != kv.OpSessionDestroy || cmd.Session != sess.ID || c.destroyed[sess.ID] {
 		return
 	}
-	since, ok := c.trusted[x.ID]
-	if lived := c.Now() - since; ok && lived < x.TTL {
-		c.Fail(ruleTTL, nil, "session %s with a TTL of %v was ended at index %d, %v after a client began to renew it", x.ID, x.TTL, index, lived)
+	since, ok := c.renewedAt[sess.ID]
+	if lived := c.Now() - since; ok && lived < sess.TTL {
+		c.Fail(ruleTTL, nil, "session %s with a TTL of %v was ended at index %d, %v after a client began to renew it", sess.ID, sess.TTL, index, lived)
 	}
-	due, calm := max(c.asked[x.ID], c.Disturbed(), t.since), c.Now()-t.last < leaseGap
-	if late := c.Now() - due; ok && calm && late > 2*x.TTL+boundEnd {
-		c.Fail(ruleTwiceTTL, nil, "session %s with a TTL of %v was ended at index %d, %v after the last renewal, under one leader", x.ID, x.TTL, index, late)
+	timerStart, stableLeader := max(c.attemptedAt[sess.ID], c.Disturbed(), t.since), c.Now()-t.last < leaseGap
+	if elapsed := c.Now() - timerStart; ok && stableLeader && elapsed > 2*sess.TTL+boundExpiry {
+		c.Fail(ruleTwiceTTL, nil, "session %s with a TTL of %v was ended at index %d, %v after the last renewal, under one leader", sess.ID, sess.TTL, index, elapsed)
 	}
 }
 
@@ -111,35 +111,35 @@ func (c *sessions) ended(t *tenure, x *kv.Session, by kv.Command, index raft.Ind
 // and by how much it may leap.
 const (
 	delayDrift = 10 // one tenth
-	delayLeap  = 100 * time.Millisecond
+	delayJump  = 100 * time.Millisecond
 )
 
-// delayOver checks that a key was held back for as long as the session asked for that
+// checkDelayLength checks that a key was held back for as long as the session asked for that
 // held its lock.
-func (c *sessions) delayOver(d kv.Delay, index raft.Index) {
-	held := c.Now() - c.delays[d.Key]
-	if held < d.For-d.For/delayDrift-delayLeap {
-		c.Fail(ruleDelay, nil, "%s was held back for %v, not %v, from index %d to %d", d.Key, held, d.For, raft.Index(d.Index), index)
+func (c *sessions) checkDelayLength(d kv.Delay, index raft.Index) {
+	elapsed := c.Now() - c.delays[d.Key]
+	if elapsed < d.For-d.For/delayDrift-delayJump {
+		c.Fail(ruleDelay, nil, "%s was held back for %v, not %v, from index %d to %d", d.Key, elapsed, d.For, raft.Index(d.Index), index)
 	}
 }
 
-// passed judges that a lock has a new holder. Whatever ended the session before,
+// checkNewHolder judges that a lock has a new holder. Whatever ended the session before,
 // unless a client asked for it, nobody else gets its locks before its holder knows,
 // which can count on time alone. That is what a client library makes of a session
 // (praetor/api/client, Lease).
-func (c *sessions) passed(e *kv.Entry) {
-	x := c.lost[e.Key]
-	delete(c.lost, e.Key)
-	if x == nil || x.TTL == 0 || c.destroyed[x.ID] {
+func (c *sessions) checkNewHolder(e *kv.Entry) {
+	prevHolder := c.lostBy[e.Key]
+	delete(c.lostBy, e.Key)
+	if prevHolder == nil || prevHolder.TTL == 0 || c.destroyed[prevHolder.ID] {
 		return
 	}
-	counts := x.TTL
-	if len(x.Checks()) > 0 { // a check may end it at any time, and the lock-delay begins then
-		counts = min(x.TTL, x.LockDelay)
+	validFor := prevHolder.TTL
+	if len(prevHolder.Checks()) > 0 { // a check may end it at any time, and the lock-delay begins then
+		validFor = min(prevHolder.TTL, prevHolder.LockDelay)
 	}
-	since, ok := c.trusted[x.ID]
-	if knows := c.Now() - since; ok && knows < counts-counts/delayDrift-delayLeap {
-		c.Fail(ruleAlways, nil, "session %s gets the lock of %s, %v after the last renewal of session %s, whose holder counts on %v", e.Session, e.Key, knows, x.ID, counts)
+	since, ok := c.renewedAt[prevHolder.ID]
+	if elapsed := c.Now() - since; ok && elapsed < validFor-validFor/delayDrift-delayJump {
+		c.Fail(ruleLeaseOverlap, nil, "session %s gets the lock of %s, %v after the last renewal of session %s, whose holder counts on %v", e.Session, e.Key, elapsed, prevHolder.ID, validFor)
 	}
 }
 
@@ -158,14 +158,14 @@ type Holding struct {
 // holds its locks alone, unless its session ended with its node or with a check, or
 // somebody deleted the key. A late answer may tell of what was before; a client that
 // has let its TTL pass meanwhile does not trust in it.
-func (c *sessions) Holds(via string, now Holding, answer any, others []Holding) {
+func (c *sessions) Holds(via string, granted Holding, resp any, others []Holding) {
 	for _, other := range others {
-		if other.Key != now.Key || !other.Trusts || c.cut[other.Session] {
+		if other.Key != granted.Key || !other.Trusts || c.invalidated[other.Session] {
 			continue
 		}
-		past := now.Index < other.Index && !now.Trusts || c.deleted[other.Key] > min(now.Index, other.Index)
-		if !past {
-			c.Fail(ruleHeldLock, []string{via}, "%v: but %s holds it with session %s, which it began to renew %v ago", answer, other.Client, other.Session, c.Now()-other.Since)
+		superseded := granted.Index < other.Index && !granted.Trusts || c.deleted[other.Key] > min(granted.Index, other.Index)
+		if !superseded {
+			c.Fail(ruleHeldLock, []string{via}, "%v: but %s holds it with session %s, which it began to renew %v ago", resp, other.Client, other.Session, c.Now()-other.Since)
 		}
 	}
 }
@@ -174,15 +174,15 @@ func (c *sessions) Holds(via string, now Holding, answer any, others []Holding) 
 // and nothing is held back.
 func (c *sessions) Quiet() {
 	for _, a := range servers(c) {
-		if !c.stores.used || !a.Server().Status().Leading {
+		if !c.stores.enabled || !a.Server().Status().Leading {
 			continue
 		}
 		for _, t := range a.Server().View().KV.Timers() {
 			switch {
 			case t.Session != "" && !c.Early(ruleTwiceTTL, 2*t.After):
-				c.Fail(ruleTwiceTTL, on(a.Host()), "session %s is left, with a TTL of %v", t.Session, t.After)
+				c.Fail(ruleTwiceTTL, hostNames(a.Host()), "session %s is left, with a TTL of %v", t.Session, t.After)
 			case t.Session == "" && !c.Early(ruleDelayEnds, t.After+BoundLeader):
-				c.Fail(ruleDelayEnds, on(a.Host()), "%s is held back since index %d, for %v", t.Key, raft.Index(t.Index), t.After)
+				c.Fail(ruleDelayEnds, hostNames(a.Host()), "%s is held back since index %d, for %v", t.Key, raft.Index(t.Index), t.After)
 			}
 		}
 	}

@@ -14,7 +14,7 @@ var (
 		"A stale read tells how long ago its server was current: it has heard from the leader since, and lacks nothing older.")
 	ruleKeepsUp = NewRule("who knows a leader keeps up", "raft 5.3",
 		"A server that hears from a leader all the time lacks nothing that was committed long ago.")
-	ruleNeverBack = NewRule("a server never goes back", "raft figure 2",
+	ruleMonotonicReads = NewRule("a server never goes back", "raft figure 2",
 		"As long as a server runs, no answer of it is older than one that it gave before.")
 )
 
@@ -32,7 +32,7 @@ type stale struct {
 type follower struct {
 	arrivals   []time.Duration   // by host: when a message from it arrived last
 	leaderless time.Duration     // when it knew no leader last
-	told       map[string]uint64 // by key: the newest index that it answered with
+	returned   map[string]uint64 // by key: the newest index that it answered with
 }
 
 // staleSlack is how far a server that hears from a leader may be behind. A message may
@@ -68,39 +68,39 @@ func (c *stale) Answered(op *history.Op, a Agent) {
 	}
 	f := c.agents.of(a)
 	if op.Mode == state.Stale {
-		c.judge(op, a, f)
+		c.checkRead(op, a, f)
 	}
-	if f.told == nil {
-		f.told = map[string]uint64{}
+	if f.returned == nil {
+		f.returned = map[string]uint64{}
 	}
 	for _, row := range op.Found {
-		f.told[row.Key] = max(f.told[row.Key], row.Index)
+		f.returned[row.Key] = max(f.returned[row.Key], row.Index)
 	}
 	if op.Kind == history.Get {
-		f.told[op.Key] = max(f.told[op.Key], op.IndexOf(op.Key))
+		f.returned[op.Key] = max(f.returned[op.Key], op.IndexOf(op.Key))
 	}
 }
 
-// judge compares a stale read with the log. A server that has known a leader for
+// checkRead compares a stale read with the log. A server that has known a leader for
 // staleSlack keeps up with it. And as long as a server runs, it never goes back.
-func (c *stale) judge(op *history.Op, a Agent, f *follower) {
-	heard := c.sinceLeader(a, f)
-	if op.Known && heard-heard/8-time.Millisecond > op.Age { // its clock may be slow
-		c.Fail(ruleAge, []string{op.Via}, "%v: it says that it is %v old, and it heard from the leader %v ago", op, op.Age, heard)
+func (c *stale) checkRead(op *history.Op, a Agent, f *follower) {
+	sinceContact := c.sinceLeader(a, f)
+	if op.Known && sinceContact-sinceContact/8-time.Millisecond > op.Age { // its clock may be slow
+		c.Fail(ruleAge, []string{op.Via}, "%v: it says that it is %v old, and it heard from the leader %v ago", op, op.Age, sinceContact)
 	}
-	inTouch := op.Known && c.Now()-f.leaderless > staleSlack
+	connected := op.Known && c.Now()-f.leaderless > staleSlack
 	for _, l := range c.writes.keys(a).read(op) {
 		index := op.IndexOf(l.key)
 		v, ok := l.next(index)
-		missed := c.Now() - v.since
-		if ok && inTouch && missed > heard+staleSlack {
-			c.Fail(ruleKeepsUp, []string{op.Via}, "%v, but %s was changed at index %d, %v ago", op, l.key, v.index, missed)
+		lag := c.Now() - v.since
+		if ok && connected && lag > sinceContact+staleSlack {
+			c.Fail(ruleKeepsUp, []string{op.Via}, "%v, but %s was changed at index %d, %v ago", op, l.key, v.index, lag)
 		}
-		if ok && missed-missed/8-staleSlack > op.Age {
-			c.Fail(ruleAge, []string{op.Via}, "%v: it says that it is %v old, but %s was changed at index %d, %v ago", op, op.Age, l.key, v.index, missed)
+		if ok && lag-lag/8-staleSlack > op.Age {
+			c.Fail(ruleAge, []string{op.Via}, "%v: it says that it is %v old, but %s was changed at index %d, %v ago", op, op.Age, l.key, v.index, lag)
 		}
-		if before := f.told[l.key]; index < before {
-			c.Fail(ruleNeverBack, []string{op.Via}, "%v, but it had answered with index %d for %s before", op, before, l.key)
+		if before := f.returned[l.key]; index < before {
+			c.Fail(ruleMonotonicReads, []string{op.Via}, "%v, but it had answered with index %d for %s before", op, before, l.key)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (c *stale) judge(op *history.Op, a Agent, f *follower) {
 // sinceLeader returns how long ago a message arrived from the host that the server
 // takes for the leader; 0 on the leader itself.
 func (c *stale) sinceLeader(a Agent, f *follower) time.Duration {
-	h := hostWith(c, a.Server().Status().Leader)
+	h := hostByID(c, a.Server().Status().Leader)
 	if h == nil || h == a.Host() {
 		return 0
 	}

@@ -20,17 +20,17 @@ type summaries struct{ World }
 func (c *summaries) Sampled(a Agent) {
 	live := liveNames(a.Members())
 	if a.LiveMembers() != len(live) && !a.Host().Leaving() {
-		c.Fail(ruleCount, on(a.Host()), "it counts %d live members, and lists %v", a.LiveMembers(), live)
+		c.Fail(ruleCount, hostNames(a.Host()), "it counts %d live members, and lists %v", a.LiveMembers(), live)
 	}
 	if a.Server() == nil {
 		return
 	}
 	st, v := a.Server().Status(), a.Server().View()
 	if st.Applied != v.Index {
-		c.Fail(ruleReport, on(a.Host()), "its status has applied %d, and its state %d", st.Applied, v.Index)
+		c.Fail(ruleReport, hostNames(a.Host()), "its status has applied %d, and its state %d", st.Applied, v.Index)
 	}
-	if said := liveNames(st.Members); !slices.Equal(said, live) && !a.Host().Leaving() {
-		c.Fail(ruleReport, on(a.Host()), "its status has the live members %v, and its gossip %v", said, live)
+	if reported := liveNames(st.Members); !slices.Equal(reported, live) && !a.Host().Leaving() {
+		c.Fail(ruleReport, hostNames(a.Host()), "its status has the live members %v, and its gossip %v", reported, live)
 	}
 }
 

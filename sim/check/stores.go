@@ -11,7 +11,7 @@ import (
 var (
 	ruleModel = NewRule("the stores agree with a simple model", "praetor, package model",
 		"Each command has the outcome, and each read the answer, that a slow and obvious copy of the stores gives.")
-	ruleAsLogged = NewRule("a server has what its log makes", "raft 2, 7",
+	ruleMatchesReplay = NewRule("a server has what its log makes", "raft 2, 7",
 		"A server answers as if it had applied its log entry by entry, whatever batches, snapshots and restarts it went through.")
 )
 
@@ -22,8 +22,8 @@ type stores struct {
 	World
 	log      *log
 	locks    *locks
-	used     bool // somebody uses sessions or locks
-	modelled bool // there are random users
+	enabled  bool // somebody uses sessions or locks
+	useModel bool // there are random users
 	clusters perCluster[replay]
 	watches  perAgent[model.Watch]
 }
@@ -36,11 +36,11 @@ type replay struct {
 }
 
 // Model is told that random users begin.
-func (c *stores) Model() { c.used, c.modelled = true, true }
+func (c *stores) Model() { c.enabled, c.useModel = true, true }
 
 // Committed applies the entries of the log that are new.
 func (c *stores) Committed(a Agent, _ raft.Entry, _ *state.View) {
-	if !c.used {
+	if !c.enabled {
 		return
 	}
 	id := c.log.disks.cluster(a)
@@ -51,7 +51,7 @@ func (c *stores) Committed(a Agent, _ raft.Entry, _ *state.View) {
 	for len(r.views) <= len(log) && !c.Failed() {
 		prev := r.views[len(r.views)-1]
 		e := log[prev.Index]
-		if c.modelled && r.model == nil {
+		if c.useModel && r.model == nil {
 			r.model = model.NewReplay(prev)
 		}
 		var command []byte
@@ -66,7 +66,7 @@ func (c *stores) Committed(a Agent, _ raft.Entry, _ *state.View) {
 		}
 		wake()
 		r.views, r.results = append(r.views, next), append(r.results, result)
-		c.locks.judge(id, command, prev, next)
+		c.locks.checkEntry(id, command, prev, next)
 		if r.model != nil {
 			c.report(ruleModel, nil, e.Index, r.model.Step(command, next, result))
 		}
@@ -74,16 +74,16 @@ func (c *stores) Committed(a Agent, _ raft.Entry, _ *state.View) {
 }
 
 // report fails the run if there is a problem. content is the rule for a wrong outcome or answer.
-func (c *stores) report(content *Rule, hosts []string, index raft.Index, p *model.Problem) {
+func (c *stores) report(contentRule *Rule, hosts []string, index raft.Index, p *model.Problem) {
 	if p != nil {
-		rule := [...]*Rule{model.WrongOutcome: content, model.WrongAnswer: content, model.WrongIndex: ruleIndex, model.NotWoken: ruleWakes, model.WokenInVain: ruleSleeps}[p.Kind]
+		rule := [...]*Rule{model.WrongOutcome: contentRule, model.WrongAnswer: contentRule, model.WrongIndex: ruleIndex, model.NotWoken: ruleWakes, model.WokenInVain: ruleNoSpuriousWake}[p.Kind]
 		c.Fail(rule, hosts, "at index %d: %s", index, p.Text)
 	}
 }
 
 // Started compares the state that a server finds on its disk.
 func (c *stores) Started(a Agent, _ raft.Stored, v *state.View) {
-	if c.modelled && v != nil {
+	if c.useModel && v != nil {
 		c.compare(a, v)
 	}
 }
@@ -93,7 +93,7 @@ const compareEvery = 64
 
 // Applied judges the blocking queries at a server, and now and then all its answers.
 func (c *stores) Applied(a Agent, v *state.View) {
-	if !c.modelled {
+	if !c.useModel {
 		return
 	}
 	if v.Index%compareEvery == 0 || v.Index == uint64(c.log.disks.agent(a).written.base) {
@@ -101,7 +101,7 @@ func (c *stores) Applied(a Agent, v *state.View) {
 	}
 	// Watching costs much, and a server that lags or restarts is the interesting one.
 	if st := a.Server().Status(); !st.Leading {
-		c.report(ruleAsLogged, on(a.Host()), raft.Index(v.Index), c.watches.of(a).See(v, false))
+		c.report(ruleMatchesReplay, hostNames(a.Host()), raft.Index(v.Index), c.watches.of(a).See(v, false))
 	} else {
 		*c.watches.of(a) = model.Watch{}
 	}
@@ -110,7 +110,7 @@ func (c *stores) Applied(a Agent, v *state.View) {
 // Quiet compares all servers.
 func (c *stores) Quiet() {
 	for _, a := range servers(c) {
-		if c.modelled {
+		if c.useModel {
 			c.compare(a, a.Server().View())
 		}
 	}
@@ -118,7 +118,7 @@ func (c *stores) Quiet() {
 
 func (c *stores) compare(a Agent, v *state.View) {
 	if r := c.clusters.of(c.log.disks.cluster(a)); v.Index < uint64(len(r.views)) {
-		c.report(ruleAsLogged, on(a.Host()), raft.Index(v.Index), model.Compare(v, r.views[v.Index]))
+		c.report(ruleMatchesReplay, hostNames(a.Host()), raft.Index(v.Index), model.Compare(v, r.views[v.Index]))
 	}
 }
 
@@ -132,7 +132,7 @@ func (c *stores) Result(a Agent, command []byte, got state.Result) {
 	for i := len(r.results) - 1; i > 0 && r.results[i].Index >= got.Index; i-- {
 		want := r.results[i]
 		if want.Index == got.Index && bytes.Equal(log[i-1].Data, command) && (want.OK != got.OK || want.Err != got.Err || !bytes.Equal(want.Data, got.Data)) {
-			c.Fail(ruleAsLogged, on(a.Host()), "entry %d has the result %+v, and its client is told %+v", raft.Index(i), model.OutcomeOf(want), model.OutcomeOf(got))
+			c.Fail(ruleMatchesReplay, hostNames(a.Host()), "entry %d has the result %+v, and its client is told %+v", raft.Index(i), model.OutcomeOf(want), model.OutcomeOf(got))
 		}
 	}
 }

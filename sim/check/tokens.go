@@ -9,11 +9,11 @@ import (
 )
 
 var (
-	ruleRulesDecide = NewRule("a token may do what its rules say", "Consul, ACL rules",
+	ruleTokenPermissions = NewRule("a token may do what its rules say", "Consul, ACL rules",
 		"An exact rule decides, else the longest prefix; for one label deny beats write beats read; a tree is deleted only if all keys in it may be.")
 	ruleRevoked = NewRule("a revoked token stops working", "praetor, access control",
 		"A request that needs the leader is refused once the revocation is acknowledged; with the down policy deny, every other one after the TTL.")
-	ruleNeverWider = NewRule("rights do not come back", "praetor, access control",
+	ruleStaysRevoked = NewRule("rights do not come back", "praetor, access control",
 		"An agent that has refused a revoked token never accepts it again, however it lags or restarts.")
 )
 
@@ -25,13 +25,13 @@ type Token struct {
 	Revoking bool          // somebody has asked to revoke it
 	Revoked  time.Duration // when that was acknowledged; 0: not yet
 
-	refused map[string]time.Duration // by host: when it first showed that it knows of the revocation
+	rejectedAt map[string]time.Duration // by host: when it first showed that it knows of the revocation
 }
 
 // A Use is one request with a token, and how an agent has judged it.
 type Use struct {
 	*Token
-	acl.Question
+	acl.Request
 	Begin   time.Duration
 	Current bool // it waited for the leader
 	Trust   acl.Trust
@@ -43,23 +43,23 @@ type Use struct {
 // Used judges an agent's verdict.
 func (c *Checkers) Used(h Host, u Use) {
 	w, bound := c.World, u.Trust.TTL+u.Trust.TTL/10 // clocks drift
-	switch refused, hasRefused := u.refused[h.Name()]; {
-	case (u.Known || !u.Revoking && u.Current) && u.Allowed != u.allows(u.Question):
-		w.Fail(ruleRulesDecide, on(h), "%s asks for %v (all below it: %v), and allowed is %v; its rules: %s", u.Secret, u.Question, u.Tree, u.Allowed, u.rules())
-	case !u.Known && u.Revoking && u.Current && !hasRefused:
-		if u.refused == nil {
-			u.refused = map[string]time.Duration{}
+	switch rejectedAt, hasRejected := u.rejectedAt[h.Name()]; {
+	case (u.Known || !u.Revoking && u.Current) && u.Allowed != u.allows(u.Request):
+		w.Fail(ruleTokenPermissions, hostNames(h), "%s asks for %v (all below it: %v), and allowed is %v; its rules: %s", u.Secret, u.Request, u.Tree, u.Allowed, u.formatRules())
+	case !u.Known && u.Revoking && u.Current && !hasRejected:
+		if u.rejectedAt == nil {
+			u.rejectedAt = map[string]time.Duration{}
 		}
-		u.refused[h.Name()] = w.Now()
+		u.rejectedAt[h.Name()] = w.Now()
 	case !u.Allowed:
-	case hasRefused && u.Begin > refused:
-		w.Fail(ruleNeverWider, on(h), "%s has refused %s at %.6fs, and accepts it now", h.Name(), u.Secret, refused.Seconds())
+	case hasRejected && u.Begin > rejectedAt:
+		w.Fail(ruleStaysRevoked, hostNames(h), "%s has refused %s at %.6fs, and accepts it now", h.Name(), u.Secret, rejectedAt.Seconds())
 	case u.Revoked > 0 && (u.Current && u.Begin > u.Revoked || u.Trust.Down == acl.DownDeny && u.Begin > u.Revoked+bound):
-		w.Fail(ruleRevoked, on(h), "%s was revoked at %.6fs, and %s accepts a request of %.6fs; the TTL is %v", u.Secret, u.Revoked.Seconds(), h.Name(), u.Begin.Seconds(), u.Trust.TTL)
+		w.Fail(ruleRevoked, hostNames(h), "%s was revoked at %.6fs, and %s accepts a request of %.6fs; the TTL is %v", u.Secret, u.Revoked.Seconds(), h.Name(), u.Begin.Seconds(), u.Trust.TTL)
 	}
 }
 
-func (t *Token) rules() string {
+func (t *Token) formatRules() string {
 	var all []string
 	for _, r := range t.Rules {
 		all = append(all, r.String())
@@ -68,7 +68,7 @@ func (t *Token) rules() string {
 }
 
 // allows is the slow way to decide. No rule of the workload has a "z".
-func (t *Token) allows(q acl.Question) bool {
+func (t *Token) allows(q acl.Request) bool {
 	if !q.Tree {
 		return t.level(q.Name) >= q.Access
 	}

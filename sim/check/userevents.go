@@ -18,8 +18,8 @@ var (
 // userEvents follows the user events of a run.
 type userEvents struct {
 	World
-	fired []firedEvent
-	taken perAgent[[]swim.EventID]
+	fired     []firedEvent
+	delivered perAgent[[]swim.EventID]
 }
 
 // firedEvent is a user event that somebody has fired.
@@ -39,7 +39,7 @@ func (c *userEvents) Fired(a Agent, e swim.UserEvent) {
 		}
 	}
 	c.fired = append(c.fired, f)
-	c.At(f.at+boundEvent+a.Gossip().PushPullInterval, func() { c.reached(f) })
+	c.At(f.at+boundEvent+a.Gossip().PushPullInterval, func() { c.checkDelivered(f) })
 }
 
 // knows reports whether an agent takes another for what it is now.
@@ -52,14 +52,14 @@ func knows(a, other Agent) bool {
 // Took judges the user events that an agent takes in: it has had none of them before,
 // as long as it runs.
 func (c *userEvents) Took(a Agent, events []swim.UserEvent) {
-	taken := c.taken.of(a)
+	delivered := c.delivered.of(a)
 	for _, e := range events {
-		if slices.Contains(*taken, e.ID) {
-			c.Fail(ruleEventOnce, on(a.Host()), "%s takes in %s once more", a.Host().Name(), e.Name)
+		if slices.Contains(*delivered, e.ID) {
+			c.Fail(ruleEventOnce, hostNames(a.Host()), "%s takes in %s once more", a.Host().Name(), e.Name)
 		}
-		*taken = append(*taken, e.ID)
+		*delivered = append(*delivered, e.ID)
 		if !slices.ContainsFunc(c.fired, func(f firedEvent) bool { return reflect.DeepEqual(f.UserEvent, e) }) {
-			c.Fail(ruleEventOnce, on(a.Host()), "%s takes in %+v, which nobody has fired", a.Host().Name(), e)
+			c.Fail(ruleEventOnce, hostNames(a.Host()), "%s takes in %+v, which nobody has fired", a.Host().Name(), e)
 		}
 	}
 }
@@ -73,21 +73,21 @@ const boundEvent = 10 * time.Second
 func (c *userEvents) Quiet() {
 	for _, f := range c.fired {
 		if c.Now()-f.at >= boundEvent {
-			c.reached(f)
+			c.checkDelivered(f)
 		}
 	}
 }
 
-// reached checks that what was fired when nothing went wrong any more has come to all
+// checkDelivered checks that what was fired when nothing went wrong any more has come to all
 // that the sender knew and that knew it, if they still run. Others may hold the event
 // for older than they are: its time is what the sender knew of the clock.
-func (c *userEvents) reached(f firedEvent) {
+func (c *userEvents) checkDelivered(f firedEvent) {
 	if c.Disturbed() > f.at || !c.Clear() || f.by.Agent() == nil || f.by.Changed() > f.at || f.by.Leaving() {
 		return
 	}
 	for _, h := range f.to {
-		if a := h.Agent(); a != nil && h.Changed() < f.at && !h.Leaving() && !slices.Contains(*c.taken.of(a), f.ID) {
-			c.Fail(ruleEventReaches, on(f.by, h), "%s, fired by %s at %.6fs, has not come to %s", f.Name, f.by.Name(), f.at.Seconds(), h.Name())
+		if a := h.Agent(); a != nil && h.Changed() < f.at && !h.Leaving() && !slices.Contains(*c.delivered.of(a), f.ID) {
+			c.Fail(ruleEventReaches, hostNames(f.by, h), "%s, fired by %s at %.6fs, has not come to %s", f.Name, f.by.Name(), f.at.Seconds(), h.Name())
 		}
 	}
 }

@@ -37,7 +37,7 @@ type World interface {
 	Failed() bool
 	// Early reports whether a rule about what comes true in the end cannot be judged
 	// yet, because it has been quiet for less than it needs. The trace then says so.
-	Early(rule *Rule, needs time.Duration) bool
+	Early(rule *Rule, required time.Duration) bool
 }
 
 // Host is what the checkers see of a machine.
@@ -121,8 +121,8 @@ func (i *Instance) check() *local.Check {
 	return &i.Definition.Checks[0]
 }
 
-// truth returns the status that the health check of the instance must come to.
-func (i *Instance) truth() string {
+// wantStatus returns the status that the health check of the instance must come to.
+func (i *Instance) wantStatus() string {
 	c := i.check()
 	switch {
 	case c == nil:
@@ -168,9 +168,9 @@ func hostNamed(w World, name string) Host {
 	return nil
 }
 
-// hostWith returns the host that has the ID now, or nil: another machine may have
+// hostByID returns the host that has the ID now, or nil: another machine may have
 // taken its place.
-func hostWith(w World, id raft.NodeID) Host {
+func hostByID(w World, id raft.NodeID) Host {
 	for _, h := range w.Hosts() {
 		if h.ID() == id {
 			return h
@@ -179,8 +179,8 @@ func hostWith(w World, id raft.NodeID) Host {
 	return nil
 }
 
-// on returns the names of hosts that a failure is about.
-func on(hosts ...Host) []string {
+// hostNames returns the names of hosts that a failure is about.
+func hostNames(hosts ...Host) []string {
 	names := make([]string, len(hosts))
 	for i, h := range hosts {
 		names[i] = h.Name()

@@ -18,24 +18,24 @@ var (
 type votes struct {
 	World
 	disks  *disks
-	agents perAgent[ballots]
+	agents perAgent[electionState]
 }
 
-// ballots is what a server was asked and told in elections.
-type ballots struct {
-	polls    map[raft.NodeID]poll // by candidate: what it asked this server last
-	preTerm  raft.Term            // that the pre-votes are for
-	preVotes []raft.NodeID        // the servers that granted one
-	told     raft.Term            // of the newest TimeoutNow: no pre-vote is needed in the next term
-	led      raft.Term            // in which it led last
-	stood    raft.Term            // the newest in which it stood for election
+// electionState is what a server was asked and told in elections.
+type electionState struct {
+	requests       map[raft.NodeID]receivedRequest // by candidate: what it asked this server last
+	preTerm        raft.Term                       // that the pre-votes are for
+	preVotes       []raft.NodeID                   // the servers that granted one
+	timeoutNowTerm raft.Term                       // of the newest TimeoutNow: no pre-vote is needed in the next term
+	leaderTerm     raft.Term                       // in which it led last
+	candidateTerm  raft.Term                       // the newest in which it stood for election
 }
 
-// poll is a candidate's question, and whether the answer may be yes.
-type poll struct {
-	term raft.Term
-	pre  bool
-	may  bool
+// receivedRequest is a candidate's question, and whether the answer may be yes.
+type receivedRequest struct {
+	term      raft.Term
+	pre       bool
+	grantable bool
 }
 
 // Received notes a message that is about to be given to a server.
@@ -47,14 +47,14 @@ func (c *votes) Received(a Agent, _ Host, body server.PeerBody) {
 	switch b := m.Body.(type) {
 	case raft.VoteRequest:
 		v, log := c.agents.of(a), &c.disks.agent(a).written
-		if v.polls == nil {
-			v.polls = map[raft.NodeID]poll{}
+		if v.requests == nil {
+			v.requests = map[raft.NodeID]receivedRequest{}
 		}
-		may := b.LastTerm > log.lastTerm() || b.LastTerm == log.lastTerm() && b.LastIndex >= log.Last()
-		if q, asked := v.polls[m.From]; asked && q.term == m.Term && q.pre == b.Pre {
-			may = may || q.may // it asks again; the answer to the first time may still wait for the disk
+		grantable := b.LastTerm > log.lastTerm() || b.LastTerm == log.lastTerm() && b.LastIndex >= log.Last()
+		if prev, ok := v.requests[m.From]; ok && prev.term == m.Term && prev.pre == b.Pre {
+			grantable = grantable || prev.grantable // it asks again; the answer to the first time may still wait for the disk
 		}
-		v.polls[m.From] = poll{term: m.Term, pre: b.Pre, may: may}
+		v.requests[m.From] = receivedRequest{term: m.Term, pre: b.Pre, grantable: grantable}
 	case raft.VoteResponse:
 		v := c.agents.of(a)
 		if m.Term > v.preTerm {
@@ -65,7 +65,7 @@ func (c *votes) Received(a Agent, _ Host, body server.PeerBody) {
 		}
 	case raft.TimeoutNow:
 		v := c.agents.of(a)
-		v.told = max(v.told, m.Term)
+		v.timeoutNowTerm = max(v.timeoutNowTerm, m.Term)
 	}
 }
 
@@ -79,11 +79,11 @@ func (c *votes) Sends(a Agent, m server.PeerMessage) {
 	if !ok || !b.Granted {
 		return
 	}
-	q, asked := c.agents.of(a).polls[m.To]
-	if asked && q.term == m.Body.Raft.Term && q.pre == b.Pre && !q.may {
+	req, requested := c.agents.of(a).requests[m.To]
+	if requested && req.term == m.Body.Raft.Term && req.pre == b.Pre && !req.grantable {
 		log := &c.disks.agent(a).written
 		c.Fail(ruleUpToDate, []string{a.Host().Name(), string(m.To)},
-			"%s grants %s a vote in term %d though its own log goes up to %d of term %d", a.Host().Name(), m.To, q.term, log.Last(), log.lastTerm())
+			"%s grants %s a vote in term %d though its own log goes up to %d of term %d", a.Host().Name(), m.To, req.term, log.Last(), log.lastTerm())
 	}
 }
 
@@ -97,16 +97,16 @@ func (c *votes) After(a Agent, st *server.Status) {
 	}
 	v := c.agents.of(a)
 	if st.Leading {
-		v.led = st.Term
+		v.leaderTerm = st.Term
 	}
-	if st.Role != raft.Candidate && st.Role != raft.Leader || st.Term <= v.stood {
+	if st.Role != raft.Candidate && st.Role != raft.Leader || st.Term <= v.candidateTerm {
 		return
 	}
-	v.stood = st.Term
-	if v.told+1 >= st.Term || v.led+1 == st.Term {
+	v.candidateTerm = st.Term
+	if v.timeoutNowTerm+1 >= st.Term || v.leaderTerm+1 == st.Term {
 		return
 	}
-	willing := func(peers []raft.Peer) bool {
+	hasMajority := func(peers []raft.Peer) bool {
 		n := 0
 		for _, peer := range peers {
 			if peer.ID == a.Host().ID() || v.preTerm == st.Term && slices.Contains(v.preVotes, peer.ID) {
@@ -115,8 +115,8 @@ func (c *votes) After(a Agent, st *server.Status) {
 		}
 		return len(peers) == 0 || n > len(peers)/2
 	}
-	if !willing(st.Config.Voters) || !willing(st.Config.Outgoing) {
-		c.Fail(rulePreVote, on(a.Host()),
+	if !hasMajority(st.Config.Voters) || !hasMajority(st.Config.Outgoing) {
+		c.Fail(rulePreVote, hostNames(a.Host()),
 			"%s stands for election in term %d; for term %d it had the pre-votes of %v, of the %s", a.Host().Name(), st.Term, v.preTerm, v.preVotes, st.Config)
 	}
 }

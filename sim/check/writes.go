@@ -16,7 +16,7 @@ var (
 		"A committed entry is in the log of every later leader, so an acknowledged write is there for good.")
 	ruleOnce = NewRule("a write takes effect once", "raft 8",
 		"A request stands in the log at most once, also if its sender is not sure that it arrived.")
-	ruleRefused = NewRule("a refused write changes nothing", "praetor, answers to clients",
+	ruleRejected = NewRule("a refused write changes nothing", "praetor, answers to clients",
 		"A server says no only to a request that is not in the log and never will be.")
 	ruleCondition = NewRule("a condition is judged on the key as it is", "Consul, KV store, cas",
 		"A check-and-set writes if, and only if, the key's index is the one that it names when its turn in the log comes.")
@@ -60,9 +60,9 @@ func (c *writes) Begun(op *history.Op) {
 	}
 }
 
-// restoring notes that a command will restore a backup, to the same effect as some
+// expectRestore notes that a command will restore a backup, to the same effect as some
 // writes.
-func (c *writes) restoring(ops []*history.Op, command []byte) {
+func (c *writes) expectRestore(ops []*history.Op, command []byte) {
 	c.restores = append(c.restores, restore{ops, command})
 }
 
@@ -72,8 +72,8 @@ func (c *writes) Committed(a Agent, e raft.Entry, v *state.View) {
 		return
 	}
 	k := c.keys(a)
-	c.restored(k, e, v)
-	index := uint64(e.Index) + k.ahead
+	c.applyRestore(k, e, v)
+	index := uint64(e.Index) + k.indexOffset
 	op, cmd := c.find(e.Data)
 	switch {
 	case op == nil:
@@ -82,23 +82,23 @@ func (c *writes) Committed(a Agent, e raft.Entry, v *state.View) {
 	case op.At != 0:
 		c.Fail(ruleOnce, []string{op.Via}, "%v: it is in the log at %d and at %d", op, op.At, raft.Index(index))
 	case op.Outcome == history.Refused:
-		c.Fail(ruleRefused, []string{op.Via}, "%v: it was committed at index %d later", op, raft.Index(index))
+		c.Fail(ruleRejected, []string{op.Via}, "%v: it was committed at index %d later", op, raft.Index(index))
 	default:
 		op.At = index
 		op.Changed, op.Met = k.apply(c.Now(), index, cmd)
 	}
 }
 
-// restored carries out a restore, if the entry is one and the server with the state v
+// applyRestore carries out a restore, if the entry is one and the server with the state v
 // has restored the backup.
-func (c *writes) restored(k *keys, e raft.Entry, v *state.View) {
+func (c *writes) applyRestore(k *keys, e raft.Entry, v *state.View) {
 	for _, r := range c.restores {
-		if v.Ahead == k.ahead || !bytes.Equal(e.Data, r.last) {
+		if v.IndexOffset == k.indexOffset || !bytes.Equal(e.Data, r.last) {
 			continue
 		}
-		k.ahead = v.Ahead
+		k.indexOffset = v.IndexOffset
 		for _, op := range r.ops {
-			op.At = uint64(e.Index) + k.ahead
+			op.At = uint64(e.Index) + k.indexOffset
 			cmd, _ := kv.DecodeCommand(op.Command[commandHeader:])
 			op.Changed, op.Met = k.apply(c.Now(), op.At, cmd)
 		}
@@ -131,7 +131,7 @@ func (c *writes) find(data []byte) (*history.Op, kv.Command) {
 // Answered judges what a client was told.
 func (c *writes) Answered(op *history.Op, _ Agent) {
 	if !op.Kind.Writes() {
-		c.read(op)
+		c.checkRead(op)
 		return
 	}
 	switch op.Outcome {
@@ -143,17 +143,17 @@ func (c *writes) Answered(op *history.Op, _ Agent) {
 			c.Fail(ruleCondition, []string{op.Via}, "%v: but the log says otherwise", op)
 		}
 		if op.Told() {
-			c.remember(op)
+			c.recordAcked(op)
 		}
 	case history.Refused:
 		if op.At != 0 {
-			c.Fail(ruleRefused, []string{op.Via}, "%v: but it is committed at index %d", op, op.At)
+			c.Fail(ruleRejected, []string{op.Via}, "%v: but it is committed at index %d", op, op.At)
 		}
 	}
 }
 
-// read checks that some client wrote what a read saw.
-func (c *writes) read(op *history.Op) {
+// checkRead checks that some client wrote what a read saw.
+func (c *writes) checkRead(op *history.Op) {
 	for _, f := range op.Found {
 		w := c.history.Write(f.ID)
 		if w == nil || w.At != f.Index || w.Key != f.Key || w.Value != f.Value {
@@ -162,7 +162,7 @@ func (c *writes) read(op *history.Op) {
 	}
 }
 
-func (c *writes) remember(op *history.Op) {
+func (c *writes) recordAcked(op *history.Op) {
 	for i, old := range c.last {
 		if old.Key == op.Key && old.Group == op.Group {
 			if op.Index > old.Index {
@@ -182,9 +182,9 @@ func (c *writes) Quiet() {
 	for _, op := range c.last {
 		reached := false
 		for _, a := range servers(c) {
-			if a.Host().Group() == op.Group && a.Server().View().Shown() >= op.Index {
+			if a.Host().Group() == op.Group && a.Server().View().ClientIndex() >= op.Index {
 				reached = true
-				c.present(op, a)
+				c.checkPresent(op, a)
 			}
 		}
 		if !reached {
@@ -193,19 +193,19 @@ func (c *writes) Quiet() {
 	}
 }
 
-func (c *writes) present(op *history.Op, a Agent) {
+func (c *writes) checkPresent(op *history.Op, a Agent) {
 	v, deleted := a.Server().View(), true
-	if !c.stores.used { // else the end of a session may have deleted it
-		deleted = !c.keys(a).timeline(op.Key).at(v.Shown()).there
+	if !c.stores.enabled { // else the end of a session may have deleted it
+		deleted = !c.keys(a).timeline(op.Key).at(v.ClientIndex()).exists
 	}
 	for _, key := range op.Keys() {
 		if e, index := v.KV.Get(key, nil); index < op.Index || e == nil && !deleted {
-			c.Fail(ruleLost, []string{op.Via, a.Host().Name()}, "%v, but %s, at index %d, has %s", op, a.Host().Name(), v.Shown(), entryText(e))
+			c.Fail(ruleLost, []string{op.Via, a.Host().Name()}, "%v, but %s, at index %d, has %s", op, a.Host().Name(), v.ClientIndex(), describeEntry(e))
 		}
 	}
 }
 
-func entryText(e *kv.Entry) string {
+func describeEntry(e *kv.Entry) string {
 	if e == nil {
 		return "nothing"
 	}
@@ -213,9 +213,9 @@ func entryText(e *kv.Entry) string {
 }
 
 var (
-	ruleAllOrNothing = NewRule("a transaction is all or nothing", "Consul, transactions",
+	ruleAtomic = NewRule("a transaction is all or nothing", "Consul, transactions",
 		"All that a transaction does takes effect at one index of the log, or nothing of it; and what one reads is of one moment.")
-	ruleSeesItself = NewRule("a transaction sees what it has done", "Consul, transactions",
+	ruleReadsOwnWrites = NewRule("a transaction sees what it has done", "Consul, transactions",
 		"The operations of a transaction run in their order, and each sees what those before it did.")
 )
 
@@ -229,12 +229,12 @@ type transactions struct{ World }
 // its writes; then it has read what it had just written.
 func (c *transactions) Wrote(op *history.Op, results []state.OpResult, index uint64) {
 	if len(results) != 4 {
-		c.Fail(ruleSeesItself, []string{op.Via}, "%s: %d results, not 4", op.Request(), len(results))
+		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: %d results, not 4", op.Request(), len(results))
 		return
 	}
 	for _, res := range results[2:] {
 		if e := res.Entry; string(e.Value) != op.Value || e.ModifyIndex != index {
-			c.Fail(ruleSeesItself, []string{op.Via}, "%s, which is at index %d, has read %s=%s@%d", op.Request(), index, e.Key, history.Short(string(e.Value)), e.ModifyIndex)
+			c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s, which is at index %d, has read %s=%s@%d", op.Request(), index, e.Key, history.Short(string(e.Value)), e.ModifyIndex)
 		}
 	}
 }
@@ -243,12 +243,12 @@ func (c *transactions) Wrote(op *history.Op, results []state.OpResult, index uin
 // results.
 func (c *transactions) Read(op *history.Op, out state.Outcome) bool {
 	if len(out.Results) != 2 {
-		c.Fail(ruleSeesItself, []string{op.Via}, "%s: %d results, not 2: %v", op.Request(), len(out.Results), out.Errors)
+		c.Fail(ruleReadsOwnWrites, []string{op.Via}, "%s: %d results, not 2: %v", op.Request(), len(out.Results), out.Errors)
 		return false
 	}
 	x, y := out.Results[0].Entry, out.Results[1].Entry
 	if string(x.Value) != string(y.Value) || x.ModifyIndex != y.ModifyIndex {
-		c.Fail(ruleAllOrNothing, []string{op.Via}, "%s finds x=%s@%d y=%s@%d",
+		c.Fail(ruleAtomic, []string{op.Via}, "%s finds x=%s@%d y=%s@%d",
 			op.Request(), history.Short(string(x.Value)), x.ModifyIndex, history.Short(string(y.Value)), y.ModifyIndex)
 	}
 	return true

@@ -34,7 +34,7 @@ func (c Command) bench(args []string) error {
 	if r.Failure != nil {
 		return r.Failure
 	}
-	fmt.Fprintf(c.Out, "%d events, %.0f virtual s, %s\n", r.Counts.Events, r.Virtual.Seconds(), speed(r.Counts.Events, r.Virtual, time.Since(start)))
+	fmt.Fprintf(c.Out, "%d events, %.0f virtual s, %s\n", r.Counts.Events, r.Virtual.Seconds(), formatSpeed(r.Counts.Events, r.Virtual, time.Since(start)))
 	var sizes []int
 	for n := 10; n <= *members; n *= 10 {
 		sizes = append(sizes, n)
@@ -53,7 +53,7 @@ func (c Command) table(args []string) error {
 	}
 	for _, t := range experiment.Tables {
 		if t.Name == args[0] {
-			out := c.watched("measuring " + t.Name)
+			out := c.startProgress("measuring " + t.Name)
 			defer out.stop()
 			t.Write(out, t.Trials)
 			return nil

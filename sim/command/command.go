@@ -123,8 +123,8 @@ func (c Command) Run(args []string) error {
 
 // commands returns the names of the commands in the usage.
 func commands() (names []string) {
-	for _, about := range strings.Split(usage, "\n  sim ")[1:] {
-		names = append(names, strings.Fields(about)[0])
+	for _, section := range strings.Split(usage, "\n  sim ")[1:] {
+		names = append(names, strings.Fields(section)[0])
 	}
 	return names
 }
@@ -147,15 +147,15 @@ func ParseOptions(fs *flag.FlagSet, args []string) error {
 
 // help prints the usage of one command, or of all.
 func (c Command) help(command string) error {
-	_, about, ok := strings.Cut(usage, "\n  sim "+command)
+	_, text, ok := strings.Cut(usage, "\n  sim "+command)
 	if !ok {
-		about = usage
+		text = usage
 	} else {
-		about, _, _ = strings.Cut(about, "\n  sim ")
-		about, _, _ = strings.Cut("sim "+command+about, "\n\n")
-		about += "\n"
+		text, _, _ = strings.Cut(text, "\n  sim ")
+		text, _, _ = strings.Cut("sim "+command+text, "\n\n")
+		text += "\n"
 	}
-	_, err := fmt.Fprint(c.Out, about)
+	_, err := fmt.Fprint(c.Out, text)
 	return err
 }
 
@@ -203,7 +203,7 @@ func (c Command) load(name string, seed uint64) (*scenario.Scenario, error) {
 	return scenario.Parse(name, string(b))
 }
 
-func speed(events int, virtual, wall time.Duration) string {
+func formatSpeed(events int, virtual, wall time.Duration) string {
 	return fmt.Sprintf("%.1f s of real time: %.0f events/s, %.0f virtual s a second",
 		wall.Seconds(), float64(events)/wall.Seconds(), virtual.Seconds()/wall.Seconds())
 }

@@ -19,7 +19,7 @@ func run(args ...string) (string, error) {
 	return out.String(), err
 }
 
-func TestTheCommandTeaches(t *testing.T) {
+func TestHelpStepsAndList(t *testing.T) {
 	out, err := run("-h")
 	if err != nil || !strings.Contains(out, "sim run NAME|FILE|random[-AIM]") {
 		t.Errorf("%v:\n%s", err, out)
@@ -33,7 +33,7 @@ func TestTheCommandTeaches(t *testing.T) {
 	}
 }
 
-func TestEachCommandIsExplainedByItself(t *testing.T) {
+func TestSubcommandHelp(t *testing.T) {
 	for _, command := range []string{"list", "run", "search", "bugs", "shrink", "table", "bench"} {
 		out, err := run(command, "-h")
 		if err != nil || !strings.HasPrefix(out, "sim "+command) || strings.Count(out, "sim "+command) != 1 || strings.Contains(out, "all steps") {
@@ -45,7 +45,7 @@ func TestEachCommandIsExplainedByItself(t *testing.T) {
 	}
 }
 
-func TestAMistakeOnTheCommandLineIsNamed(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	for args, want := range map[string]string{
 		"fly":                              `there is no command "fly"`,
 		"serch":                            `did you mean "search"?`,
@@ -64,7 +64,7 @@ func TestAMistakeOnTheCommandLineIsNamed(t *testing.T) {
 	}
 }
 
-func TestOptionsMayStandBeforeTheScenario(t *testing.T) {
+func TestFlagsMayPrecedeScenarioName(t *testing.T) {
 	after, err := run("run", "first-light", "-seed", "3")
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestOptionsMayStandBeforeTheScenario(t *testing.T) {
 	}
 }
 
-func TestAFileThatFailsSaysHowToSeeItAgain(t *testing.T) {
+func TestFailurePrintsReplayCommand(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "mine.txt")
 	if err := os.WriteFile(file, []byte("# A leader out of nothing.\nexpect leader\n"), 0o644); err != nil {
 		t.Fatal(err)
@@ -90,7 +90,7 @@ func TestAFileThatFailsSaysHowToSeeItAgain(t *testing.T) {
 	}
 }
 
-func TestASearchSumsUp(t *testing.T) {
+func TestSearchPrintsSummary(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs random scenarios")
 	out, err := run("search", "-seeds", "2", "-twice")
 	if err != nil || !strings.Contains(out, "\n2 seeds, ") || !strings.HasSuffix(out, "x), 0 mismatches, 0 failures\n") {
@@ -98,7 +98,7 @@ func TestASearchSumsUp(t *testing.T) {
 	}
 }
 
-func TestARandomScenarioIsATextThatCanBeKept(t *testing.T) {
+func TestPrintedRandomScenarioParses(t *testing.T) {
 	out, err := run("run", "random", "-seed", "3", "-print")
 	if err != nil || out != random.Scenario(random.All, 3).Text {
 		t.Fatalf("%v:\n%s", err, out)
@@ -108,9 +108,9 @@ func TestARandomScenarioIsATextThatCanBeKept(t *testing.T) {
 	}
 }
 
-// TestTableIsListedAndFound: the command lists the tables, and says so when it
+// TestTableCommand: the command lists the tables, and says so when it
 // is asked for another.
-func TestTableIsListedAndFound(t *testing.T) {
+func TestTableCommand(t *testing.T) {
 	var out strings.Builder
 	if err := (Command{Out: &out}).Run([]string{"table"}); err != nil || !strings.Contains(out.String(), "raft-election ") {
 		t.Errorf("%v, %q", err, out.String())
@@ -120,9 +120,9 @@ func TestTableIsListedAndFound(t *testing.T) {
 	}
 }
 
-// TestTheNumberOfWorkersChangesNothing: a search on many cores finds what it
+// TestSearchResultIsIndependentOfWorkers: a search on many cores finds what it
 // finds on one.
-func TestTheNumberOfWorkersChangesNothing(t *testing.T) {
+func TestSearchResultIsIndependentOfWorkers(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs random scenarios")
 	var outputs []string
 	for _, workers := range []string{"1", "3"} {

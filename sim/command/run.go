@@ -25,8 +25,8 @@ type runFlags struct {
 	window  story.Window
 }
 
-// runFlags reads the name of a scenario and the flags, before it or after it.
-func (c Command) runFlags(args []string) (name string, f runFlags, err error) {
+// parseRunFlags reads the name of a scenario and the flags, before it or after it.
+func (c Command) parseRunFlags(args []string) (name string, f runFlags, err error) {
 	fs := flag.NewFlagSet("run", flag.ContinueOnError)
 	fs.SetOutput(c.Out)
 	fs.Uint64Var(&f.seed, "seed", 1, "which of the possible runs")
@@ -58,7 +58,7 @@ func (c Command) runFlags(args []string) (name string, f runFlags, err error) {
 // checkDrawing refuses flags about the picture that would have no effect.
 func (f *runFlags) checkDrawing() error {
 	switch w := f.window; {
-	case !f.draws() && (w.From != 0 || w.To != 0 || f.details):
+	case !f.wantsDiagram() && (w.From != 0 || w.To != 0 || f.details):
 		return errors.New("sim run: -from, -to and -details are about the picture: add -svg FILE or -html FILE")
 	case w.To != 0 && w.To <= w.From:
 		return fmt.Errorf("sim run: -to %v must be later than -from %v", w.To, w.From)
@@ -66,11 +66,11 @@ func (f *runFlags) checkDrawing() error {
 	return nil
 }
 
-func (f *runFlags) draws() bool { return f.html != "" || f.svg != "" }
+func (f *runFlags) wantsDiagram() bool { return f.html != "" || f.svg != "" }
 
 // run plays one scenario.
 func (c Command) run(args []string) error {
-	name, f, err := c.runFlags(args)
+	name, f, err := c.parseRunFlags(args)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (c Command) run(args []string) error {
 		return err
 	}
 	start := time.Now()
-	r, err := world.Play(s, world.Options{Program: c.Program, Seed: f.seed, Out: c.Out, Verbose: f.verbose, Record: f.draws(), Details: f.details || f.html != ""})
+	r, err := world.Play(s, world.Options{Program: c.Program, Seed: f.seed, Out: c.Out, Verbose: f.verbose, Record: f.wantsDiagram(), Details: f.details || f.html != ""})
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (c Command) run(args []string) error {
 	fmt.Fprintf(c.Out, "%d events, %.3f virtual s, %d messages, %d packets, %d syncs, %d crashes, %d writes, %d reads, %d lookups, %d false deaths\n",
 		r.Counts.Events, r.Virtual.Seconds(), r.Counts.Messages, r.Counts.Packets, r.Counts.Syncs, r.Counts.Crashes, r.Counts.Writes, r.Counts.Reads, r.Counts.Lookups, r.Counts.FalseDeaths)
 	if f.verbose {
-		fmt.Fprintf(c.Out, "%v%s\n", &r.Ledger, speed(r.Counts.Events, r.Virtual, wall))
+		fmt.Fprintf(c.Out, "%v%s\n", &r.Ledger, formatSpeed(r.Counts.Events, r.Virtual, wall))
 	}
 	fmt.Fprintf(c.Out, "trace hash %s\n", r.Hash)
 	if r.Failure != nil {

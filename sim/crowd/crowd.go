@@ -47,10 +47,10 @@ type Member struct {
 	Pool   *swim.Pool
 	Up     bool
 
-	addr  netip.AddrPort
-	wake  time.Duration // when the next tick is on the queue
-	stall Stall
-	inbox int // datagrams that wait for a stalled member
+	addr     netip.AddrPort
+	nextTick time.Duration // when the next tick is on the queue
+	stall    Stall
+	inbox    int // datagrams that wait for a stalled member
 }
 
 // Stall is a member that is slow: it does nothing for Blocked, then runs for
@@ -67,8 +67,8 @@ type Stall struct {
 // default of 212,992 bytes holds about so many small ones.
 const socketBuffer = 256
 
-// resumes returns when a member that is blocked now runs again, or now.
-func (s *Stall) resumes(now time.Duration) time.Duration {
+// resumeTime returns when a member that is blocked now runs again, or now.
+func (s *Stall) resumeTime(now time.Duration) time.Duration {
 	if s.Blocked == 0 || now < s.Since || now >= s.Until {
 		return now
 	}
@@ -88,7 +88,7 @@ func New(cfg Config) *Crowd {
 	}
 	for _, m := range c.members {
 		m.Pool.Learn(0, all)
-		c.arm(m)
+		c.scheduleTick(m)
 	}
 	return c
 }
@@ -108,7 +108,7 @@ func (c *Crowd) add(i int) *Member {
 	if err != nil {
 		panic(err)
 	}
-	m := &Member{Number: i, Name: g.Name, Pool: pool, Up: true, addr: g.Addr, wake: swim.Never}
+	m := &Member{Number: i, Name: g.Name, Pool: pool, Up: true, addr: g.Addr, nextTick: swim.Never}
 	c.members = append(c.members, m)
 	return m
 }
@@ -132,7 +132,7 @@ func (c *Crowd) SetTags(i int, tags map[string]string) {
 	if err := m.Pool.SetTags(c.now, tags); err != nil {
 		panic(err) // they are the caller's own
 	}
-	c.carryOut(m)
+	c.applyEffects(m)
 }
 
 // Stall lets a member stall.
@@ -149,42 +149,42 @@ func (c *Crowd) RunUntil(end time.Duration, condition func() bool) bool {
 			c.now = max(c.now, end)
 			return condition()
 		}
-		e := c.queue.take()
+		e := c.queue.pop()
 		c.now = e.at
-		c.happen(&e)
+		c.handle(&e)
 	}
 	return true
 }
 
-// happen handles one event, or postpones it while its member is stalled.
-func (c *Crowd) happen(e *event) {
+// handle handles one event, or postpones it while its member is stalled.
+func (c *Crowd) handle(e *event) {
 	m := e.to
 	if !m.Up {
 		if e.kind == request {
-			c.put(e.from, event{at: c.now + c.latency(), kind: reply, id: e.id})
+			c.schedule(e.from, event{at: c.now + c.latency(), kind: reply, id: e.id})
 		}
 		return
 	}
-	if e.kind == tick && e.at != m.wake {
+	if e.kind == tick && e.at != m.nextTick {
 		return // another one was put on the queue since
 	}
-	if at := m.stall.resumes(c.now); at > c.now && !(e.kind == tick && m.stall.Messages) {
-		c.putOff(m, e, at)
+	if at := m.stall.resumeTime(c.now); at > c.now && !(e.kind == tick && m.stall.Messages) {
+		c.postpone(m, e, at)
 		return
 	}
 	c.events++
 	switch e.kind {
 	case tick:
-		m.wake = swim.Never
+		m.nextTick = swim.Never
 		m.Pool.Tick(c.now)
 	case packet:
-		if e.late {
+		if e.postponed {
 			m.inbox--
 		}
 		m.Pool.Packet(c.now, e.from.addr, e.data)
 	case request:
-		answer, _ := m.Pool.StreamRequest(c.now, e.from.addr, e.data)
-		c.put(e.from, event{at: c.now + c.latency(), kind: reply, id: e.id, data: answer})
+		resp, _ := m.Pool.StreamRequest(c.now, e.from.addr, e.data)
+		c.schedule(e.from, event{at: c.now + c.latency(), kind: reply, id: e.id, data: resp})
 	case reply:
 		var err error
 		if e.data == nil {
@@ -192,36 +192,36 @@ func (c *Crowd) happen(e *event) {
 		}
 		m.Pool.StreamReply(c.now, e.id, e.data, err)
 	}
-	c.carryOut(m)
+	c.applyEffects(m)
 }
 
 var errRefused = errors.New("connection refused")
 
-// putOff lets an event of a stalled member wait until the member runs.
-func (c *Crowd) putOff(m *Member, e *event, at time.Duration) {
+// postpone lets an event of a stalled member wait until the member runs.
+func (c *Crowd) postpone(m *Member, e *event, at time.Duration) {
 	switch {
 	case e.kind == tick:
-		m.wake = at
-	case e.kind == packet && !e.late:
+		m.nextTick = at
+	case e.kind == packet && !e.postponed:
 		if m.inbox >= socketBuffer {
 			return
 		}
 		m.inbox++
 	}
-	e.at, e.late = at, true
+	e.at, e.postponed = at, true
 	c.queue.add(*e)
 }
 
-// carryOut carries out the effects that a member asks for.
-func (c *Crowd) carryOut(m *Member) {
+// applyEffects carries out the effects that a member asks for.
+func (c *Crowd) applyEffects(m *Member) {
 	if m.Pool.HasEffects() {
 		e := m.Pool.Effects()
 		for i := range e.Packets {
 			c.send(m, &e.Packets[i])
 		}
 		for _, s := range e.Streams {
-			if to := c.at(s.To); to != nil {
-				c.put(to, event{at: m.stall.resumes(c.now) + 2*c.latency(), kind: request, from: m, id: s.ID, data: s.Data})
+			if to := c.memberAt(s.To); to != nil {
+				c.schedule(to, event{at: m.stall.resumeTime(c.now) + 2*c.latency(), kind: request, from: m, id: s.ID, data: s.Data})
 			}
 		}
 		if c.OnEvent != nil {
@@ -230,19 +230,19 @@ func (c *Crowd) carryOut(m *Member) {
 			}
 		}
 	}
-	c.arm(m)
+	c.scheduleTick(m)
 }
 
 // send sends a datagram, which may be lost.
 func (c *Crowd) send(from *Member, p *swim.Packet) {
 	latency, lost := c.latency(), c.rand.Float64() < c.cfg.Loss
-	if to := c.at(p.To); to != nil && !lost {
-		c.put(to, event{at: from.stall.resumes(c.now) + latency, kind: packet, from: from, data: p.Data})
+	if to := c.memberAt(p.To); to != nil && !lost {
+		c.schedule(to, event{at: from.stall.resumeTime(c.now) + latency, kind: packet, from: from, data: p.Data})
 	}
 }
 
-// at returns the member with the address, or nil.
-func (c *Crowd) at(a netip.AddrPort) *Member {
+// memberAt returns the member with the address, or nil.
+func (c *Crowd) memberAt(a netip.AddrPort) *Member {
 	b := a.Addr().As4()
 	if i := int(b[1])<<16 | int(b[2])<<8 | int(b[3]); i < len(c.members) {
 		return c.members[i]
@@ -250,7 +250,7 @@ func (c *Crowd) at(a netip.AddrPort) *Member {
 	return nil
 }
 
-func (c *Crowd) put(to *Member, e event) {
+func (c *Crowd) schedule(to *Member, e event) {
 	e.to = to
 	c.queue.add(e)
 }
@@ -262,10 +262,10 @@ func (c *Crowd) latency() time.Duration {
 	return c.cfg.Delay + time.Duration(c.rand.Int64N(int64(c.cfg.Jitter)))
 }
 
-// arm makes sure that a tick is on the queue when the member needs one.
-func (c *Crowd) arm(m *Member) {
-	if due := m.Pool.Deadline(); due < m.wake {
-		m.wake = max(due, c.now)
-		c.put(m, event{at: m.wake, kind: tick})
+// scheduleTick makes sure that a tick is on the queue when the member needs one.
+func (c *Crowd) scheduleTick(m *Member) {
+	if due := m.Pool.Deadline(); due < m.nextTick {
+		m.nextTick = max(due, c.now)
+		c.schedule(m, event{at: m.nextTick, kind: tick})
 	}
 }

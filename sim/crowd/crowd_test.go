@@ -9,12 +9,12 @@ import (
 	"praetor/swim"
 )
 
-func small(n int) Config {
+func testConfig(n int) Config {
 	return Config{Members: n, Seed: 1, Gossip: swim.DefaultLAN(), Delay: time.Millisecond, Jitter: time.Millisecond, Loss: .01}
 }
 
-func TestASettledCrowdKnowsEverybodyAndSaysNothing(t *testing.T) {
-	cfg := small(100)
+func TestStablePoolHasNoEventsOrGossip(t *testing.T) {
+	cfg := testConfig(100)
 	cfg.Loss = 0
 	c := New(cfg)
 	c.OnEvent = func(m *Member, e swim.Event) {
@@ -28,8 +28,8 @@ func TestASettledCrowdKnowsEverybodyAndSaysNothing(t *testing.T) {
 	}
 }
 
-func TestAllMembersSeeExactlyTheFailedOnes(t *testing.T) {
-	c := New(small(64))
+func TestOnlyKilledMemberIsDeclaredFailed(t *testing.T) {
+	c := New(testConfig(64))
 	c.Run(5 * time.Second)
 	seen := map[string]int{}
 	c.OnEvent = func(_ *Member, e swim.Event) {
@@ -43,9 +43,9 @@ func TestAllMembersSeeExactlyTheFailedOnes(t *testing.T) {
 	}
 }
 
-func TestTheSameSeedGivesTheSameRun(t *testing.T) {
+func TestSameSeedGivesSameRun(t *testing.T) {
 	run := func(seed uint64) string {
-		cfg := small(50)
+		cfg := testConfig(50)
 		cfg.Seed = seed
 		c := New(cfg)
 		h := fnv.New64()
@@ -67,8 +67,8 @@ func TestTheSameSeedGivesTheSameRun(t *testing.T) {
 
 // A member that is stalled for a minute is seen dead by others, takes them
 // for dead for a while itself, and all is well after it.
-func TestAStallEnds(t *testing.T) {
-	c := New(small(32))
+func TestPoolRecoversAfterStall(t *testing.T) {
+	c := New(testConfig(32))
 	c.Stall(3, Stall{Blocked: time.Minute, Awake: time.Hour, Since: 10 * time.Second, Until: 80 * time.Second})
 	failed := 0
 	c.OnEvent = func(m *Member, e swim.Event) {
@@ -88,14 +88,14 @@ func TestAStallEnds(t *testing.T) {
 	}
 }
 
-func TestQueueGivesEventsInOrderOfTimeThenOfArrival(t *testing.T) {
+func TestQueueOrdersByTimeThenInsertion(t *testing.T) {
 	var q queue
 	for i := range 1000 {
 		q.add(event{at: time.Duration(i * 7919 % 50), id: swim.StreamID(i)})
 	}
-	last := q.take()
+	last := q.pop()
 	for len(q.heap) > 0 {
-		e := q.take()
+		e := q.pop()
 		if !last.before(&e) {
 			t.Fatalf("%v %d before %v %d", last.at, last.seq, e.at, e.seq)
 		}
@@ -104,7 +104,7 @@ func TestQueueGivesEventsInOrderOfTimeThenOfArrival(t *testing.T) {
 }
 
 func BenchmarkThousandMembersForOneSecond(b *testing.B) {
-	c := New(small(1000))
+	c := New(testConfig(1000))
 	c.Run(5 * time.Second)
 	for b.Loop() {
 		c.Run(c.Now() + time.Second)

@@ -18,13 +18,13 @@ const (
 
 // event is something that happens to a member.
 type event struct {
-	at       time.Duration
-	seq      uint64
-	to, from *Member
-	data     []byte
-	id       swim.StreamID
-	kind     kind
-	late     bool // it waited for a stalled member
+	at        time.Duration
+	seq       uint64
+	to, from  *Member
+	data      []byte
+	id        swim.StreamID
+	kind      kind
+	postponed bool // it waited for a stalled member
 }
 
 func (e *event) before(f *event) bool { return e.at < f.at || e.at == f.at && e.seq < f.seq }
@@ -52,8 +52,8 @@ func (q *queue) add(e event) {
 	q.heap[i] = e
 }
 
-// take removes the first event; there must be one.
-func (q *queue) take() event {
+// pop removes the first event; there must be one.
+func (q *queue) pop() event {
 	first := q.heap[0]
 	last := len(q.heap) - 1
 	e := q.heap[last]

@@ -29,27 +29,27 @@ const (
 func (d *Disk) Crash(rng *rand.Rand) { d.CrashLeaving(Anything, rng) }
 
 // CrashLeaving is a Crash of which it is known what it leaves.
-func (d *Disk) CrashLeaving(what Leaves, rng *rand.Rand) {
+func (d *Disk) CrashLeaving(mode Leaves, rng *rand.Rand) {
 	d.stats.Crashes++
-	after := d.crashed(
+	after := d.afterCrash(
 		func(int) bool {
-			keep := what.keeps(rng)
+			keep := mode.keeps(rng)
 			d.count(keep)
 			return keep
 		},
 		func(_, _ int, w write) []write {
-			left := what.draw(rng, w)
-			d.countWrite(w, left)
-			return left
+			surviving := mode.survivors(rng, w)
+			d.countWrite(w, surviving)
+			return surviving
 		})
 	d.names, d.durable, d.changes = after.names, after.durable, nil
-	d.lifetime++
+	d.generation++
 }
 
 // Crashed returns another disk that holds what a crash at this moment may leave. This
 // disk stays as it is.
 func (d *Disk) Crashed(rng *rand.Rand) *Disk {
-	return d.crashed(func(int) bool { return Anything.keeps(rng) }, func(_, _ int, w write) []write { return Anything.draw(rng, w) })
+	return d.afterCrash(func(int) bool { return Anything.keeps(rng) }, func(_, _ int, w write) []write { return Anything.survivors(rng, w) })
 }
 
 // Copy returns another disk that holds what is durable on this one.
@@ -131,8 +131,8 @@ func (l Leaves) keeps(rng *rand.Rand) bool {
 	return rng.IntN(2) == 0
 }
 
-// draw draws what is left of a write.
-func (l Leaves) draw(rng *rand.Rand, w write) []write {
+// survivors draws what is left of a write.
+func (l Leaves) survivors(rng *rand.Rand, w write) []write {
 	switch l {
 	case Nothing:
 		return nil
@@ -141,28 +141,28 @@ func (l Leaves) draw(rng *rand.Rand, w write) []write {
 	case Parts:
 		return tear(rng, w)
 	}
-	return draw(rng, w)
+	return randomSurvivors(rng, w)
 }
 
 // tear returns a part of a write: some of its sectors if it has several, else
 // its front.
 func tear(rng *rand.Rand, w write) []write {
-	var left []write
+	var surviving []write
 	all := sectors(w)
 	for _, s := range all {
 		if rng.IntN(2) == 0 {
-			left = append(left, s)
+			surviving = append(surviving, s)
 		}
 	}
-	if n := len(w.data); len(all) == 1 || len(left) == 0 || len(left) == len(all) {
-		return []write{front(w, rng.IntN(max(n, 1)))}
+	if n := len(w.data); len(all) == 1 || len(surviving) == 0 || len(surviving) == len(all) {
+		return []write{prefix(w, rng.IntN(max(n, 1)))}
 	}
-	return left
+	return surviving
 }
 
-// draw returns what a crash leaves of a write: nothing, all, the front, or
+// randomSurvivors returns what a crash leaves of a write: nothing, all, the front, or
 // some of its sectors.
-func draw(rng *rand.Rand, w write) []write {
+func randomSurvivors(rng *rand.Rand, w write) []write {
 	n := len(w.data)
 	switch rng.IntN(4) {
 	case 0:
@@ -171,22 +171,22 @@ func draw(rng *rand.Rand, w write) []write {
 		return []write{w}
 	case 2:
 		if n > 1 {
-			return []write{front(w, 1+rng.IntN(n-1))}
+			return []write{prefix(w, 1+rng.IntN(n-1))}
 		}
 	case 3:
-		var left []write
+		var surviving []write
 		for _, s := range sectors(w) {
 			if rng.IntN(2) == 0 {
-				left = append(left, s)
+				surviving = append(surviving, s)
 			}
 		}
-		return left
+		return surviving
 	}
 	return nil
 }
 
-// front returns the first n bytes of a write.
-func front(w write, n int) write { return write{offset: w.offset, data: w.data[:n]} }
+// prefix returns the first n bytes of a write.
+func prefix(w write, n int) write { return write{offset: w.offset, data: w.data[:n]} }
 
 // sectors cuts a write at the boundaries of sectors.
 func sectors(w write) []write {
@@ -196,7 +196,7 @@ func sectors(w write) []write {
 	var out []write
 	for len(w.data) > 0 {
 		n := min(len(w.data), int(sector-w.offset%sector))
-		out = append(out, front(w, n))
+		out = append(out, prefix(w, n))
 		w = write{offset: w.offset + int64(n), data: w.data[n:]}
 	}
 	return out
@@ -210,22 +210,22 @@ func (d *Disk) count(kept bool) {
 	}
 }
 
-func (d *Disk) countWrite(w write, left []write) {
+func (d *Disk) countWrite(w write, surviving []write) {
 	n := 0
-	for _, l := range left {
+	for _, l := range surviving {
 		n += len(l.data)
 	}
 	if n > 0 && n < len(w.data) {
 		d.stats.Torn++
 		return
 	}
-	d.count(len(left) > 0)
+	d.count(len(surviving) > 0)
 }
 
-// crashed returns a disk as after a crash of d, which it leaves as it is.
+// afterCrash returns a disk as after a crash of d, which it leaves as it is.
 // keep says whether change i of the directory survives; leave says what is left
 // of write i of file f. Files count in the order of their creation.
-func (d *Disk) crashed(keep func(i int) bool, leave func(f, i int, w write) []write) *Disk {
+func (d *Disk) afterCrash(keep func(i int) bool, survivors func(f, i int, w write) []write) *Disk {
 	names := maps.Clone(d.durable)
 	for i, c := range d.changes {
 		if keep(i) {
@@ -238,8 +238,8 @@ func (d *Disk) crashed(keep func(i int) bool, leave func(f, i int, w write) []wr
 	for f, node := range d.inodes() {
 		b := slices.Clone(node.durable)
 		for i, w := range node.pending {
-			for _, left := range leave(f, i, w) {
-				b = left.apply(b)
+			for _, part := range survivors(f, i, w) {
+				b = part.apply(b)
 			}
 		}
 		copies[node] = &inode{id: node.id, view: b, durable: slices.Clone(b)}
@@ -287,14 +287,14 @@ func (d *Disk) CrashStates() iter.Seq[*Disk] {
 	}
 	// state returns the disk on which the subset survives, with write torn,
 	// if it is one, replaced by left.
-	state := func(subset, torn int, left []write) *Disk {
+	state := func(subset, torn int, parts []write) *Disk {
 		has := func(bit int) bool { return subset>>bit&1 == 1 }
-		return d.crashed(has, func(f, i int, w write) []write {
+		return d.afterCrash(has, func(f, i int, w write) []write {
 			switch n := first[f] + i; {
 			case !has(changes + n):
 				return nil
 			case n == torn:
-				return left
+				return parts
 			}
 			return []write{w}
 		})
@@ -308,8 +308,8 @@ func (d *Disk) CrashStates() iter.Seq[*Disk] {
 				if subset>>(changes+i)&1 == 0 {
 					continue
 				}
-				for _, left := range tears(w) {
-					if !yield(state(subset, i, left)) {
+				for _, parts := range tears(w) {
+					if !yield(state(subset, i, parts)) {
 						return
 					}
 				}
@@ -324,7 +324,7 @@ func (d *Disk) CrashStates() iter.Seq[*Disk] {
 func tears(w write) [][]write {
 	var out [][]write
 	for n := 1; n < len(w.data); n++ {
-		out = append(out, []write{front(w, n)})
+		out = append(out, []write{prefix(w, n)})
 	}
 	all := sectors(w)
 	for i := range all {

@@ -19,12 +19,12 @@ type Disk struct {
 	// something durable, after it succeeded.
 	Trace func(Op)
 
-	names    map[string]*inode // as programs see it
-	durable  map[string]*inode // as of the last SyncDir
-	changes  []change          // since then
-	lastID   int               // of the newest inode
-	lifetime int               // counts crashes; open files are of one lifetime
-	stats    Stats
+	names      map[string]*inode // as programs see it
+	durable    map[string]*inode // as of the last SyncDir
+	changes    []change          // since then
+	lastID     int               // of the newest inode
+	generation int               // counts crashes; open files are of one lifetime
+	stats      Stats
 }
 
 var _ wal.Disk = (*Disk)(nil)
@@ -63,10 +63,10 @@ func (d *Disk) Create(name string) (wal.File, error) {
 	}
 	d.lastID++
 	node := &inode{id: d.lastID, name: name}
-	if err := d.change(Op{Kind: OpCreate, File: name}, change{add: name, to: node}); err != nil {
+	if err := d.applyChange(Op{Kind: OpCreate, File: name}, change{add: name, to: node}); err != nil {
 		return nil, err
 	}
-	return d.file(node), nil
+	return d.newHandle(node), nil
 }
 
 // Open opens a file that is there to be read and written.
@@ -78,11 +78,11 @@ func (d *Disk) Open(name string) (wal.File, error) {
 	if _, err := d.begin(Op{Kind: OpOpen, File: name}); err != nil {
 		return nil, err
 	}
-	return d.file(node), nil
+	return d.newHandle(node), nil
 }
 
-func (d *Disk) file(node *inode) *file {
-	return &file{disk: d, node: node, lifetime: d.lifetime}
+func (d *Disk) newHandle(node *inode) *file {
+	return &file{disk: d, node: node, generation: d.generation}
 }
 
 func (d *Disk) lookup(op, name string) (*inode, error) {
@@ -98,7 +98,7 @@ func (d *Disk) Rename(from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := d.change(Op{Kind: OpRename, File: from, To: to}, change{del: from, add: to, to: node}); err != nil {
+	if err := d.applyChange(Op{Kind: OpRename, File: from, To: to}, change{del: from, add: to, to: node}); err != nil {
 		return err
 	}
 	node.name = to
@@ -110,17 +110,17 @@ func (d *Disk) Remove(name string) error {
 	if _, err := d.lookup("remove", name); err != nil {
 		return err
 	}
-	return d.change(Op{Kind: OpRemove, File: name}, change{del: name})
+	return d.applyChange(Op{Kind: OpRemove, File: name}, change{del: name})
 }
 
-// change carries out a change of the directory, which is not durable yet.
-func (d *Disk) change(op Op, c change) error {
+// applyChange carries out a change of the directory, which is not durable yet.
+func (d *Disk) applyChange(op Op, c change) error {
 	if _, err := d.begin(op); err != nil {
 		return err
 	}
 	c.apply(d.names)
 	d.changes = append(d.changes, c)
-	d.done(op)
+	d.traceOp(op)
 	return nil
 }
 
@@ -143,7 +143,7 @@ func (d *Disk) SyncDir() error {
 		c.apply(d.durable)
 	}
 	d.changes = nil
-	d.done(op)
+	d.traceOp(op)
 	return nil
 }
 
@@ -173,8 +173,8 @@ func (d *Disk) begin(op Op) (Fault, error) {
 	return f, nil
 }
 
-// done tells the trace.
-func (d *Disk) done(op Op) {
+// traceOp tells the trace.
+func (d *Disk) traceOp(op Op) {
 	if d.Trace != nil {
 		d.Trace(op)
 	}

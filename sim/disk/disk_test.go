@@ -18,8 +18,8 @@ func TestConformance(t *testing.T) {
 	disktest.Test(t, func(*testing.T) wal.Disk { return disk.New() })
 }
 
-// show returns the names and the contents of all files, zeros as dots.
-func show(t *testing.T, d *disk.Disk) string {
+// dump returns the names and the contents of all files, zeros as dots.
+func dump(t *testing.T, d *disk.Disk) string {
 	t.Helper()
 	names, err := d.List()
 	check(t, err)
@@ -42,19 +42,19 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// states returns what CrashStates gives, each once, sorted.
-func states(t *testing.T, d *disk.Disk) []string {
+// crashStates returns what CrashStates gives, each once, sorted.
+func crashStates(t *testing.T, d *disk.Disk) []string {
 	t.Helper()
 	var out []string
 	for s := range d.CrashStates() {
-		out = append(out, show(t, s))
+		out = append(out, dump(t, s))
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
 }
 
-// durable returns a disk with a file "a" of the content, all of it durable.
-func durable(t *testing.T, content string) (*disk.Disk, wal.File) {
+// newSyncedDisk returns a disk with a file "a" of the content, all of it durable.
+func newSyncedDisk(t *testing.T, content string) (*disk.Disk, wal.File) {
 	t.Helper()
 	d := disk.New()
 	f, err := d.Create("a")
@@ -72,23 +72,23 @@ func write(t *testing.T, f wal.File, s string, offset int64) {
 	}
 }
 
-func equal(t *testing.T, got, want []string) {
+func checkEqual(t *testing.T, got, want []string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("got\n\t%s\nwant\n\t%s", strings.Join(got, "\n\t"), strings.Join(want, "\n\t"))
 	}
 }
 
-func TestWhatWasSyncedSurvivesACrash(t *testing.T) {
-	d, _ := durable(t, "abc")
-	equal(t, states(t, d), []string{"a=abc"})
+func TestSyncedDataSurvivesCrash(t *testing.T) {
+	d, _ := newSyncedDisk(t, "abc")
+	checkEqual(t, crashStates(t, d), []string{"a=abc"})
 }
 
-func TestUnsyncedWritesSurviveInAnyPartAndOrder(t *testing.T) {
-	d, f := durable(t, "AAAA")
+func TestUnsyncedWritesCanBeLostTornOrReordered(t *testing.T) {
+	d, f := newSyncedDisk(t, "AAAA")
 	write(t, f, "BB", 3)
 	write(t, f, "CC", 5)
-	equal(t, states(t, d), []string{
+	checkEqual(t, crashStates(t, d), []string{
 		"a=AAAA",    // both lost
 		"a=AAAA.C",  // the first lost, the second torn
 		"a=AAAA.CC", // the first lost
@@ -100,84 +100,84 @@ func TestUnsyncedWritesSurviveInAnyPartAndOrder(t *testing.T) {
 	})
 }
 
-func TestAWriteIsTornBetweenSectorsToo(t *testing.T) {
-	d, f := durable(t, "")
+func TestWriteCanTearAtSectorBoundary(t *testing.T) {
+	d, f := newSyncedDisk(t, "")
 	write(t, f, strings.Repeat("x", 1024), 0)
 	want := "a=" + strings.Repeat(".", 512) + strings.Repeat("x", 512)
-	if !slices.Contains(states(t, d), want) {
+	if !slices.Contains(crashStates(t, d), want) {
 		t.Error("no state has only the second sector")
 	}
 }
 
 func TestNamesAreDurableOnlyAfterSyncDir(t *testing.T) {
-	d, _ := durable(t, "x")
+	d, _ := newSyncedDisk(t, "x")
 	check(t, d.Rename("a", "b"))
-	equal(t, states(t, d), []string{"a=x", "b=x"})
+	checkEqual(t, crashStates(t, d), []string{"a=x", "b=x"})
 	_, err := d.Create("c")
 	check(t, err)
-	equal(t, states(t, d), []string{"a=x", "a=x c=", "b=x", "b=x c="})
+	checkEqual(t, crashStates(t, d), []string{"a=x", "a=x c=", "b=x", "b=x c="})
 	check(t, d.SyncDir())
-	equal(t, states(t, d), []string{"b=x c="})
+	checkEqual(t, crashStates(t, d), []string{"b=x c="})
 	check(t, d.Remove("c"))
-	equal(t, states(t, d), []string{"b=x", "b=x c="})
+	checkEqual(t, crashStates(t, d), []string{"b=x", "b=x c="})
 }
 
-func TestANameCanSurviveWithoutItsBytes(t *testing.T) {
+func TestFileCanSurviveWithoutItsData(t *testing.T) {
 	d := disk.New()
 	f, err := d.Create("a")
 	check(t, err)
 	write(t, f, "x", 0)
 	check(t, d.SyncDir())
-	equal(t, states(t, d), []string{"a=", "a=x"})
+	checkEqual(t, crashStates(t, d), []string{"a=", "a=x"})
 }
 
-func TestBytesDoNotSurviveWithoutAName(t *testing.T) {
+func TestSyncedFileCanBeLostWithoutSyncDir(t *testing.T) {
 	d := disk.New()
 	f, err := d.Create("a")
 	check(t, err)
 	write(t, f, "x", 0)
 	check(t, f.Sync())
-	equal(t, states(t, d), []string{"", "a=x"})
+	checkEqual(t, crashStates(t, d), []string{"", "a=x"})
 }
 
 // The oracle is the exhaustive list; the draws must reach all of it and, but
 // for two writes torn at once, nothing else.
-func TestCrashDrawsWhatCrashStatesLists(t *testing.T) {
-	history := func() *disk.Disk {
-		d, f := durable(t, "AA")
+func TestCrashMatchesCrashStates(t *testing.T) {
+	setup := func() *disk.Disk {
+		d, f := newSyncedDisk(t, "AA")
 		write(t, f, "BBB", 1)
 		check(t, d.Rename("a", "b"))
 		return d
 	}
-	want := states(t, history())
+	want := crashStates(t, setup())
 	rng := rand.New(rand.NewPCG(1, 2))
 	var got []string
 	for range 1000 {
-		d := history()
+		d := setup()
 		d.Crash(rng)
-		got = append(got, show(t, d))
+		got = append(got, dump(t, d))
 	}
 	slices.Sort(got)
-	equal(t, slices.Compact(got), want)
+	checkEqual(t, slices.Compact(got), want)
 }
 
-func TestACrashLeavesWhatItIsTold(t *testing.T) {
+func TestCrashLeavingHonorsMode(t *testing.T) {
 	for _, c := range []struct {
-		what             disk.Leaves
+		mode             disk.Leaves
 		lost, torn, kept int
 	}{{disk.Nothing, 51, 0, 0}, {disk.Parts, 0, 50, 0}, {disk.Everything, 0, 0, 51}} {
-		d, f := durable(t, "")
+		d, f := newSyncedDisk(t, "")
 		for i := range 50 {
 			write(t, f, strings.Repeat("x", 600), int64(i*600))
 		}
 		check(t, d.Rename("a", "b"))
-		d.CrashLeaving(c.what, rand.New(rand.NewPCG(3, 4)))
+		d.CrashLeaving(c.mode, rand.New(rand.NewPCG(3, 4)))
 		s := d.Stats()
-		if c.what == disk.Parts { // the name is kept or lost
+		if c.mode == disk.Parts { // the name is kept or lost
 			s.Lost, s.Kept = 0, 0
 		}
 		if s.Lost != c.lost || s.Torn != c.torn || s.Kept != c.kept {
-			t.Errorf("%d: counted %+v", c.what, s)
+			t.Errorf("%d: counted %+v", c.mode, s)
 		}
 	}
 }
@@ -185,16 +185,16 @@ func TestACrashLeavesWhatItIsTold(t *testing.T) {
 func TestCrashesAreCountedAndReplayable(t *testing.T) {
 	run := func() (string, disk.Stats) {
 		rng := rand.New(rand.NewPCG(3, 4))
-		d, f := durable(t, "")
+		d, f := newSyncedDisk(t, "")
 		for i := range 100 {
 			write(t, f, strings.Repeat("x", 600), int64(i*600))
 		}
 		d.Crash(rng)
-		return show(t, d), d.Stats()
+		return dump(t, d), d.Stats()
 	}
 	first, stats := run()
-	second, again := run()
-	if first != second || stats != again {
+	second, secondStats := run()
+	if first != second || stats != secondStats {
 		t.Error("two runs of one seed differ")
 	}
 	if sum := stats.Lost + stats.Torn + stats.Kept; stats.Crashes != 1 || sum != 100 || stats.Lost*stats.Torn*stats.Kept == 0 {
@@ -202,19 +202,19 @@ func TestCrashesAreCountedAndReplayable(t *testing.T) {
 	}
 }
 
-func TestOpenFilesAreDeadAfterACrash(t *testing.T) {
-	d, f := durable(t, "x")
+func TestCrashInvalidatesOpenFiles(t *testing.T) {
+	d, f := newSyncedDisk(t, "x")
 	d.Crash(rand.New(rand.NewPCG(1, 1)))
 	if _, err := f.ReadAt(make([]byte, 1), 0); !errors.Is(err, fs.ErrClosed) {
 		t.Errorf("read after the crash: %v", err)
 	}
-	if got := show(t, d); got != "a=x" {
+	if got := dump(t, d); got != "a=x" {
 		t.Errorf("disk holds %s", got)
 	}
 }
 
-// on returns a hook that makes the operations of a kind fail.
-func on(k disk.OpKind, f disk.Fault) func(disk.Op) disk.Fault {
+// injectOn returns a hook that makes the operations of a kind fail.
+func injectOn(k disk.OpKind, f disk.Fault) func(disk.Op) disk.Fault {
 	return func(op disk.Op) disk.Fault {
 		if op.Kind == k {
 			return f
@@ -223,39 +223,39 @@ func on(k disk.OpKind, f disk.Fault) func(disk.Op) disk.Fault {
 	}
 }
 
-func TestAfterAFailedSyncTheNextOneLies(t *testing.T) {
-	d, f := durable(t, "A")
+func TestRetriedSyncDoesNotPersistFailedWrites(t *testing.T) {
+	d, f := newSyncedDisk(t, "A")
 	write(t, f, "B", 0)
-	d.Fault = on(disk.OpSync, disk.Fault{Kind: disk.FailedSync})
+	d.Fault = injectOn(disk.OpSync, disk.Fault{Kind: disk.FailedSync})
 	if err := f.Sync(); !errors.Is(err, disk.ErrIO) {
 		t.Fatalf("sync: %v", err)
 	}
 	d.Fault = nil
 	check(t, f.Sync())
-	if got := show(t, d); got != "a=B" {
+	if got := dump(t, d); got != "a=B" {
 		t.Errorf("reads give %s", got)
 	}
-	equal(t, states(t, d), []string{"a=A"})
+	checkEqual(t, crashStates(t, d), []string{"a=A"})
 	write(t, f, "B", 0) // to write again is what helps
 	check(t, f.Sync())
-	equal(t, states(t, d), []string{"a=B"})
+	checkEqual(t, crashStates(t, d), []string{"a=B"})
 }
 
-func TestAFailedSyncDirCanBeTriedAgain(t *testing.T) {
-	d, _ := durable(t, "x")
+func TestFailedSyncDirCanBeRetried(t *testing.T) {
+	d, _ := newSyncedDisk(t, "x")
 	check(t, d.Rename("a", "b"))
-	d.Fault = on(disk.OpSyncDir, disk.Fault{Kind: disk.FailedSync})
+	d.Fault = injectOn(disk.OpSyncDir, disk.Fault{Kind: disk.FailedSync})
 	if err := d.SyncDir(); !errors.Is(err, disk.ErrIO) {
 		t.Fatalf("sync: %v", err)
 	}
 	d.Fault = nil
-	equal(t, states(t, d), []string{"a=x", "b=x"})
+	checkEqual(t, crashStates(t, d), []string{"a=x", "b=x"})
 	check(t, d.SyncDir())
-	equal(t, states(t, d), []string{"b=x"})
+	checkEqual(t, crashStates(t, d), []string{"b=x"})
 }
 
-func TestAFailedOperationChangesNothing(t *testing.T) {
-	d, f := durable(t, "A")
+func TestFailedOperationHasNoEffect(t *testing.T) {
+	d, f := newSyncedDisk(t, "A")
 	d.Fault = func(disk.Op) disk.Fault { return disk.Fault{Kind: disk.Full} }
 	_, err := f.WriteAt([]byte("B"), 0)
 	for _, err := range []error{err, f.Preallocate(9), d.Rename("a", "b")} {
@@ -268,22 +268,22 @@ func TestAFailedOperationChangesNothing(t *testing.T) {
 		t.Errorf("got %v, want ErrIO", err)
 	}
 	d.Fault = nil
-	equal(t, states(t, d), []string{"a=A"})
+	checkEqual(t, crashStates(t, d), []string{"a=A"})
 }
 
-func TestRotFlipsOneBitForGood(t *testing.T) {
-	d, f := durable(t, "AAAA")
-	d.Fault = on(disk.OpRead, disk.Fault{Kind: disk.Rot, Bit: 8*2 + 1})
+func TestRotFlipsOneBitPermanently(t *testing.T) {
+	d, f := newSyncedDisk(t, "AAAA")
+	d.Fault = injectOn(disk.OpRead, disk.Fault{Kind: disk.Rot, Bit: 8*2 + 1})
 	f.ReadAt(make([]byte, 4), 0)
 	d.Fault = nil
-	if got := show(t, d); got != "a=AACA" {
+	if got := dump(t, d); got != "a=AACA" {
 		t.Errorf("reads give %s", got)
 	}
-	equal(t, states(t, d), []string{"a=AACA"})
+	checkEqual(t, crashStates(t, d), []string{"a=AACA"})
 }
 
-func TestRandomFaultsComeAtTheirRates(t *testing.T) {
-	d, f := durable(t, "AAAA")
+func TestRandomFaultsMatchRates(t *testing.T) {
+	d, f := newSyncedDisk(t, "AAAA")
 	r := disk.Rates{EIO: .01, Full: .02, FailedSync: .1, Rot: .05, Slow: .1, Delay: 1000}
 	d.Fault = disk.Random(rand.New(rand.NewPCG(5, 6)), r)
 	const n = 20000
@@ -310,7 +310,7 @@ func TestRandomFaultsComeAtTheirRates(t *testing.T) {
 	}
 }
 
-func TestTraceTellsTheEffectsInOrder(t *testing.T) {
+func TestTraceReportsOperationsInOrder(t *testing.T) {
 	d := disk.New()
 	var got []string
 	d.Trace = func(op disk.Op) { got = append(got, op.String()) }
@@ -322,7 +322,7 @@ func TestTraceTellsTheEffectsInOrder(t *testing.T) {
 	check(t, d.Rename("a", "b"))
 	check(t, d.SyncDir())
 	check(t, d.Remove("b"))
-	equal(t, got, []string{
+	checkEqual(t, got, []string{
 		"create a", "preallocate a: 10 bytes", "write a: 3 bytes at 2", "sync a",
 		"rename a -> b", "sync directory", "remove b",
 	})

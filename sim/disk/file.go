@@ -35,17 +35,17 @@ func (w write) apply(b []byte) []byte {
 
 // file is an open file.
 type file struct {
-	disk     *Disk
-	node     *inode
-	lifetime int
-	closed   bool
+	disk       *Disk
+	node       *inode
+	generation int
+	closed     bool
 }
 
 var _ wal.File = (*file)(nil)
 
-// usable fails if the file was closed, or opened before the last crash.
-func (f *file) usable(k OpKind) error {
-	if f.closed || f.lifetime != f.disk.lifetime {
+// checkOpen fails if the file was closed, or opened before the last crash.
+func (f *file) checkOpen(k OpKind) error {
+	if f.closed || f.generation != f.disk.generation {
 		return &fs.PathError{Op: k.String(), Path: f.node.name, Err: fs.ErrClosed}
 	}
 	return nil
@@ -53,7 +53,7 @@ func (f *file) usable(k OpKind) error {
 
 // begin asks whether the operation can begin.
 func (f *file) begin(op Op) (Fault, error) {
-	if err := f.usable(op.Kind); err != nil {
+	if err := f.checkOpen(op.Kind); err != nil {
 		return Fault{}, err
 	}
 	return f.disk.begin(op)
@@ -98,7 +98,7 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	f.write(write{offset: offset, data: slices.Clone(b)})
-	f.disk.done(op)
+	f.disk.traceOp(op)
 	return len(b), nil
 }
 
@@ -114,13 +114,13 @@ func (f *file) Preallocate(size int64) error {
 		return err
 	}
 	f.write(write{offset: size})
-	f.disk.done(op)
+	f.disk.traceOp(op)
 	return nil
 }
 
 // Size returns the file's size in bytes.
 func (f *file) Size() (int64, error) {
-	if err := f.usable(OpRead); err != nil {
+	if err := f.checkOpen(OpRead); err != nil {
 		return 0, err
 	}
 	return int64(len(f.node.view)), nil
@@ -130,7 +130,7 @@ func (f *file) Size() (int64, error) {
 // lost; see the package comment.
 func (f *file) Sync() error {
 	op := Op{Kind: OpSync, File: f.node.name}
-	if err := f.usable(op.Kind); err != nil {
+	if err := f.checkOpen(op.Kind); err != nil {
 		return err
 	}
 	if _, err := f.disk.begin(op); err != nil {
@@ -141,13 +141,13 @@ func (f *file) Sync() error {
 		f.node.durable = w.apply(f.node.durable)
 	}
 	f.node.pending = nil
-	f.disk.done(op)
+	f.disk.traceOp(op)
 	return nil
 }
 
 // Close closes the file. It makes nothing durable.
 func (f *file) Close() error {
-	if err := f.usable(OpClose); err != nil {
+	if err := f.checkOpen(OpClose); err != nil {
 		return err
 	}
 	f.closed = true

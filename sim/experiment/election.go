@@ -13,28 +13,28 @@ import (
 // a leader n1, which is heard for the last time and dies; the others are bare
 // cores, with a wire and a disk between them that take random times.
 type election struct {
-	low, high  time.Duration // the range of the election timeouts
-	failed     int           // servers that are down, n1 among them
-	behind     int           // survivors whose log lacks an entry that the others have
-	wire, disk delay
-	scattered  bool          // the last heartbeat takes its time to arrive
-	crash      time.Duration // n1 dies up to so long after its last heartbeat
+	low, high      time.Duration // the range of the election timeouts
+	failed         int           // servers that are down, n1 among them
+	behind         int           // survivors whose log lacks an entry that the others have
+	network, disk  delay
+	delayHeartbeat bool          // the last heartbeat takes its time to arrive
+	crash          time.Duration // n1 dies up to so long after its last heartbeat
 }
 
 // delay is a uniformly distributed time.
 type delay struct{ low, high time.Duration }
 
-func (d delay) draw(rnd *rand.Rand) time.Duration { return kernel.Uniform(rnd, d.low, d.high-d.low) }
+func (d delay) sample(rnd *rand.Rand) time.Duration { return kernel.Uniform(rnd, d.low, d.high-d.low) }
 
 // result is what came of one trial, in time since the crash.
 type result struct {
-	won   time.Duration // somebody became leader
-	heard time.Duration // and all others know
-	terms int           // elections that it took
+	won     time.Duration // somebody became leader
+	allKnow time.Duration // and all others know
+	terms   int           // elections that it took
 }
 
-// noLeaderFor is when a trial that found no leader ends.
-const noLeaderFor = 10 * time.Second
+// trialTimeout is when a trial that found no leader ends.
+const trialTimeout = 10 * time.Second
 
 // trial is one election in its course.
 type trial struct {
@@ -50,9 +50,9 @@ type trial struct {
 
 // candidate is a survivor.
 type candidate struct {
-	id   raft.NodeID
-	core *raft.Raft
-	disk time.Duration // when its disk is free
+	id         raft.NodeID
+	core       *raft.Raft
+	diskFreeAt time.Duration // when its disk is free
 }
 
 // run plays one trial.
@@ -60,36 +60,36 @@ func (e election) run(rnd *rand.Rand) result {
 	t := &trial{election: e, rnd: rnd, servers: map[raft.NodeID]*candidate{}}
 	crash := kernel.Uniform(rnd, 0, e.crash)
 	for i := e.failed; i < 5; i++ {
-		t.begin(i, i >= 5-e.behind)
+		t.startServer(i, i >= 5-e.behind)
 	}
-	for t.now < noLeaderFor {
+	for t.now < trialTimeout {
 		ev := t.queue.Take()
 		t.now = ev.At
 		ev.Do()
-		if t.known() {
-			return result{won: t.won - crash, heard: t.now - crash, terms: int(t.leader.core.Term()) - 1}
+		if t.allKnowLeader() {
+			return result{won: t.won - crash, allKnow: t.now - crash, terms: int(t.leader.core.Term()) - 1}
 		}
 	}
-	return result{won: noLeaderFor, heard: noLeaderFor}
+	return result{won: trialTimeout, allKnow: trialTimeout}
 }
 
-// begin starts the server n<i+1>, which hears n1's last heartbeat.
-func (t *trial) begin(i int, behind bool) {
+// startServer starts the server n<i+1>, which hears n1's last heartbeat.
+func (t *trial) startServer(i int, behind bool) {
 	id := raft.NodeID(fmt.Sprintf("n%d", i+1))
-	c := &candidate{id: id, core: t.core(id, behind)}
+	c := &candidate{id: id, core: t.newCore(id, behind)}
 	t.servers[id], t.order = c, append(t.order, id)
-	var late time.Duration
-	if t.scattered {
-		late = t.wire.draw(t.rnd)
+	var latency time.Duration
+	if t.delayHeartbeat {
+		latency = t.network.sample(t.rnd)
 	}
-	t.queue.Add(late, func() {
+	t.queue.Add(latency, func() {
 		c.core.Receive(t.now, raft.Message{From: "n1", To: id, Cluster: 1, Term: 1, Body: raft.Heartbeat{Round: 1}})
-		t.carryOut(c)
+		t.applyEffects(c)
 	})
 }
 
-// core returns a server as the leader of term 1 left it.
-func (t *trial) core(id raft.NodeID, behind bool) *raft.Raft {
+// newCore returns a server as the leader of term 1 left it.
+func (t *trial) newCore(id raft.NodeID, behind bool) *raft.Raft {
 	stored := raft.Stored{
 		Hard:     raft.HardState{Cluster: 1, Term: 1},
 		Snapshot: raft.SnapshotMeta{Index: 1, Term: 1, Config: fiveServers},
@@ -114,8 +114,8 @@ func (t *trial) core(id raft.NodeID, behind bool) *raft.Raft {
 
 var fiveServers = raft.Configuration{Voters: []raft.Peer{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}, {ID: "n5"}}}
 
-// carryOut does what a server wants, and lets it know when its time comes.
-func (t *trial) carryOut(c *candidate) {
+// applyEffects does what a server wants, and lets it know when its time comes.
+func (t *trial) applyEffects(c *candidate) {
 	for c.core.HasEffects() {
 		e := c.core.Effects()
 		for _, m := range e.Messages {
@@ -123,9 +123,9 @@ func (t *trial) carryOut(c *candidate) {
 			if !ok {
 				continue // it is down
 			}
-			t.queue.Add(t.now+t.wire.draw(t.rnd), func() {
+			t.queue.Add(t.now+t.network.sample(t.rnd), func() {
 				to.core.Receive(t.now, m)
-				t.carryOut(to)
+				t.applyEffects(to)
 			})
 		}
 		if e.Write != nil {
@@ -138,22 +138,22 @@ func (t *trial) carryOut(c *candidate) {
 	t.queue.Add(max(t.now, c.core.Deadline()), func() {
 		if t.now >= c.core.Deadline() {
 			c.core.Tick(t.now)
-			t.carryOut(c)
+			t.applyEffects(c)
 		}
 	})
 }
 
 // write makes a write durable when the disk has done it and those before it.
 func (t *trial) write(c *candidate, id raft.WriteID) {
-	c.disk = max(t.now, c.disk) + t.disk.draw(t.rnd)
-	t.queue.Add(c.disk, func() {
+	c.diskFreeAt = max(t.now, c.diskFreeAt) + t.disk.sample(t.rnd)
+	t.queue.Add(c.diskFreeAt, func() {
 		c.core.Persisted(t.now, id)
-		t.carryOut(c)
+		t.applyEffects(c)
 	})
 }
 
-// known reports whether all survivors know of the new leader.
-func (t *trial) known() bool {
+// allKnowLeader reports whether all survivors know of the new leader.
+func (t *trial) allKnowLeader() bool {
 	if t.leader == nil {
 		return false
 	}

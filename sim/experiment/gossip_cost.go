@@ -24,28 +24,28 @@ func GossipCost(w io.Writer, sizes []int, now func() time.Duration) {
 		"members", "events", "wall s", "datagrams/s", "bytes/s", "bytes of heap")
 	fmt.Fprintf(w, "%8s%10s%9s%12s%14s%15s\n", "", "", "", "a member", "a member", "a known member")
 	for _, n := range sizes {
-		before := heap()
-		cfg := quick(n, 1, swim.DefaultLAN())
+		before := heapInUse()
+		cfg := fastNetwork(n, 1, swim.DefaultLAN())
 		cfg.Loss, cfg.Tags = .01, agentTags
 		g := crowd.New(cfg)
 		start := now()
 		g.Run(time.Minute)
 		wall := now() - start
-		used := heap() - before
+		used := heapInUse() - before
 		var packets, bytes float64
 		for _, m := range g.Members() {
 			t := m.Pool.Stats().Traffic
 			packets += float64(t.PacketsOut)
 			bytes += float64(t.BytesOut)
 		}
-		each := float64(n) * 60
+		memberSeconds := float64(n) * 60
 		fmt.Fprintf(w, "%8d%10d%9.2f%12.2f%14.1f%15.0f\n", n, g.Events(), wall.Seconds(),
-			packets/each, bytes/each, float64(used)/float64(n)/float64(n))
+			packets/memberSeconds, bytes/memberSeconds, float64(used)/float64(n)/float64(n))
 	}
 }
 
-// heap returns the bytes that are in use.
-func heap() int64 {
+// heapInUse returns the bytes that are in use.
+func heapInUse() int64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&m)

@@ -27,31 +27,31 @@ var variants = []variant{
 	{"Lifeguard", swim.Disable{}, measured{5193, 25, 481, 146}, 0},
 }
 
-// group is the number of members in lifeguard's experiments.
-const group = 128
+// poolSize is the number of members in lifeguard's experiments.
+const poolSize = 128
 
 // lifeguard is the false positives of the paper's variants when some members are
 // slow, and how long a real failure takes them.
 func lifeguard(w io.Writer, trials int) {
-	head(w, fmt.Sprintf("False positives, %d members, some of them slow (lifeguard V), %d s for each of %d conditions", group, int(slowFor.Seconds()), len(conditions)*trials),
+	writeHeader(w, fmt.Sprintf("False positives, %d members, some of them slow (lifeguard V), %d s for each of %d conditions", poolSize, int(slowFor.Seconds()), len(conditions)*trials),
 		"published", "% of SWIM", "ours", "% of SWIM", "healthy", "% of SWIM", "ours", "% of SWIM", "messages", "bytes")
-	var base slowness
+	var base slowResult
 	for i, v := range variants {
-		sum := v.underSlowness(trials)
+		sum := v.runAll(trials)
 		if i == 0 {
 			base = sum
 		}
 		p, q := v.figures, variants[0].figures
 		fmt.Fprintf(w, "%-22s%9.0f%9.1f%9d%9.1f%9.0f%9.1f%9d%9.1f%9.2f%9.2f\n", v.name,
-			p[0], 100*p[0]/q[0], sum.all, shareOf(sum.all, base.all),
-			p[1], 100*p[1]/q[1], sum.healthy, shareOf(sum.healthy, base.healthy),
+			p[0], 100*p[0]/q[0], sum.all, percentOf(sum.all, base.all),
+			p[1], 100*p[1]/q[1], sum.healthy, percentOf(sum.healthy, base.healthy),
 			float64(sum.messages)/float64(base.messages), float64(sum.bytes)/float64(base.bytes))
 	}
 	lifeguardLatency(w, 10*trials)
 	fmt.Fprint(w, lifeguardNotes)
 }
 
-func shareOf(part, whole int) float64 { return 100 * float64(part) / float64(max(whole, 1)) }
+func percentOf(part, whole int) float64 { return 100 * float64(part) / float64(max(whole, 1)) }
 
 // slowCondition is how many members are slow, and how: blocked for a time, then
 // awake for a moment, again and again.
@@ -76,32 +76,32 @@ var conditions = func() (all []slowCondition) {
 // slowFor is how long a condition lasts.
 const slowFor = 2 * time.Minute
 
-// slowness is what came of slow members.
-type slowness struct {
+// slowResult is what came of slow members.
+type slowResult struct {
 	all      int // members that were well and were declared failed
 	healthy  int // of those, by members that were well, too
 	messages uint64
 	bytes    uint64
 }
 
-// underSlowness plays all conditions.
-func (v variant) underSlowness(trials int) (sum slowness) {
+// runAll plays all conditions.
+func (v variant) runAll(trials int) (sum slowResult) {
 	for _, c := range conditions {
 		for trial := range trials {
-			one := v.play(c, group, uint64(trial+1))
-			sum.all += one.all
-			sum.healthy += one.healthy
-			sum.messages += one.messages
-			sum.bytes += one.bytes
+			result := v.run(c, poolSize, uint64(trial+1))
+			sum.all += result.all
+			sum.healthy += result.healthy
+			sum.messages += result.messages
+			sum.bytes += result.bytes
 		}
 	}
 	return sum
 }
 
-// play plays one condition. A member that is not slow and is declared failed is
+// run plays one condition. A member that is not slow and is declared failed is
 // a false positive, which counts once, where it is declared: not again at each
 // member that is told.
-func (v variant) play(cond slowCondition, members int, seed uint64) (s slowness) {
+func (v variant) run(cond slowCondition, members int, seed uint64) (s slowResult) {
 	slow := make(map[string]bool)
 	g := v.config(5)
 	g.Trace = func(e swim.TraceEvent) {
@@ -113,13 +113,13 @@ func (v variant) play(cond slowCondition, members int, seed uint64) (s slowness)
 			s.healthy++
 		}
 	}
-	c := crowd.New(quick(members, seed, g))
-	const warm = 10 * time.Second
+	c := crowd.New(fastNetwork(members, seed, g))
+	const warmup = 10 * time.Second
 	for i := range cond.slow {
-		c.Stall(i, crowd.Stall{Blocked: cond.blocked, Awake: cond.awake, Since: warm, Until: warm + slowFor, Messages: true})
+		c.Stall(i, crowd.Stall{Blocked: cond.blocked, Awake: cond.awake, Since: warmup, Until: warmup + slowFor, Messages: true})
 		slow[c.Members()[i].Name] = true
 	}
-	c.Run(warm + slowFor)
+	c.Run(warmup + slowFor)
 	for _, m := range c.Members() {
 		t := m.Pool.Stats().Traffic
 		s.messages += t.PacketsOut
@@ -141,7 +141,7 @@ func (v variant) config(alpha int) swim.Config {
 // lifeguardLatency is how long it takes until a member that stopped is known to
 // have failed, by the first of the others and by all.
 func lifeguardLatency(w io.Writer, trials int) {
-	head(w, fmt.Sprintf("Seconds until a failure is declared (lifeguard V), median of %d", trials), "first", "% of SWIM", "published", "all", "% of SWIM", "published")
+	writeHeader(w, fmt.Sprintf("Seconds until a failure is declared (lifeguard V), median of %d", trials), "first", "% of SWIM", "published", "all", "% of SWIM", "published")
 	var base [2]time.Duration
 	for i, row := range []struct {
 		variant   variant
@@ -164,21 +164,21 @@ func lifeguardLatency(w io.Writer, trials int) {
 func (v variant) latency(alpha, trials int) (first, all time.Duration) {
 	var firsts, alls []time.Duration
 	for trial := range trials {
-		c := crowd.New(quick(group, uint64(trial+1), v.config(alpha)))
-		told := 0
-		var begun time.Duration
+		c := crowd.New(fastNetwork(poolSize, uint64(trial+1), v.config(alpha)))
+		notified := 0
+		var firstAt time.Duration
 		c.OnEvent = func(_ *crowd.Member, e swim.Event) {
 			if e.Kind == swim.Failed {
-				if told++; told == 1 {
-					begun = c.Now()
+				if notified++; notified == 1 {
+					firstAt = c.Now()
 				}
 			}
 		}
 		stop := 5*time.Second + time.Duration(trial%10)*100*time.Millisecond
 		c.Run(stop)
-		c.Kill(trial % group)
-		c.RunUntil(stop+2*time.Minute, func() bool { return told == group-1 })
-		firsts, alls = append(firsts, begun-stop), append(alls, c.Now()-stop)
+		c.Kill(trial % poolSize)
+		c.RunUntil(stop+2*time.Minute, func() bool { return notified == poolSize-1 })
+		firsts, alls = append(firsts, firstAt-stop), append(alls, c.Now()-stop)
 	}
 	return median(firsts), median(alls)
 }

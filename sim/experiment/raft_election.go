@@ -40,22 +40,22 @@ func compare(w io.Writer, label string, published, ours measured) {
 	for i := range ours {
 		ratio[i] = ours[i] / published[i]
 	}
-	published.line(w, label, "published", "%9.0f")
-	ours.line(w, "", "ours", "%9.0f")
-	ratio.line(w, "", "ratio", "%9.2f")
+	published.writeRow(w, label, "published", "%9.0f")
+	ours.writeRow(w, "", "ours", "%9.0f")
+	ratio.writeRow(w, "", "ratio", "%9.2f")
 }
 
-// line writes the figures in one line.
-func (m measured) line(w io.Writer, label, what, format string) {
-	fmt.Fprintf(w, "%-12s %-9s", label, what)
+// writeRow writes the figures in one line.
+func (m measured) writeRow(w io.Writer, label, source, format string) {
+	fmt.Fprintf(w, "%-12s %-9s", label, source)
 	for _, f := range m {
 		fmt.Fprintf(w, format, f)
 	}
 	fmt.Fprintln(w)
 }
 
-// head writes the names of the columns.
-func head(w io.Writer, title string, columns ...string) {
+// writeHeader writes the names of the columns.
+func writeHeader(w io.Writer, title string, columns ...string) {
 	fmt.Fprintf(w, "\n%s\n\n%22s", title, "")
 	for _, c := range columns {
 		fmt.Fprintf(w, "%9s", c)
@@ -74,7 +74,7 @@ func raftElection(w io.Writer, trials int) {
 // figure16 is the raft paper's figure 16: the time without a leader, after a
 // crash, by the range of the election timeouts.
 func figure16(w io.Writer, trials int) {
-	head(w, fmt.Sprintf("Time without a leader, ms (raft figure 16), %d trials a line", trials), "p50", "p90", "p99", "max", "mean")
+	writeHeader(w, fmt.Sprintf("Time without a leader, ms (raft figure 16), %d trials a line", trials), "p50", "p90", "p99", "max", "mean")
 	for _, row := range []struct {
 		low, high int
 		published measured
@@ -90,26 +90,26 @@ func figure16(w io.Writer, trials int) {
 		label := fmt.Sprintf("%d-%d", row.low, row.high)
 		e := paperElection(row.low, row.high)
 		compare(w, label, row.published, e.downtime(label, trials))
-		e.disk = someDisk
-		e.downtime(label, trials).line(w, "", "with disk", "%9.0f")
+		e.disk = diskDelay
+		e.downtime(label, trials).writeRow(w, "", "with disk", "%9.0f")
 	}
 	rnd, e, ties := kernel.Stream(16, "150-150"), paperElection(150, 150), 0
 	for range trials / 10 {
-		if e.run(rnd).won == noLeaderFor {
+		if e.run(rnd).won == trialTimeout {
 			ties++
 		}
 	}
 	fmt.Fprintf(w, "%-12s published over 10 s\n%12s ours      over 10 s in %d of %d trials\n", "150-150", "", ties, trials/10)
-	fmt.Fprintf(w, "A trial that finds no leader ends after %v.\n", noLeaderFor)
+	fmt.Fprintf(w, "A trial that finds no leader ends after %v.\n", trialTimeout)
 }
 
 // paperElection is an election of figure 16, for a range of timeouts in
 // milliseconds.
 func paperElection(low, high int) election {
-	least := time.Duration(low) * time.Millisecond
+	minTimeout := time.Duration(low) * time.Millisecond
 	return election{
-		low: least, high: time.Duration(high) * time.Millisecond,
-		failed: 1, behind: 2, scattered: true, crash: least / 2, wire: paperWire,
+		low: minTimeout, high: time.Duration(high) * time.Millisecond,
+		failed: 1, behind: 2, delayHeartbeat: true, crash: minTimeout / 2, network: paperNetwork,
 	}
 }
 
@@ -118,29 +118,29 @@ func (e election) downtime(name string, trials int) measured {
 	rnd := kernel.Stream(16, name)
 	var times []time.Duration
 	for range trials {
-		times = append(times, e.run(rnd).heard)
+		times = append(times, e.run(rnd).allKnow)
 	}
 	return append(percentiles(times, .5, .9, .99, 1), mean(times))
 }
 
-// paperWire is chosen: the paper says only that a broadcast took about 15 ms.
-// someDisk is for the lines that count it.
+// paperNetwork is chosen: the paper says only that a broadcast took about 15 ms.
+// diskDelay is for the lines that count it.
 var (
-	paperWire = delay{time.Millisecond, 5 * time.Millisecond}
-	someDisk  = delay{time.Millisecond, 4 * time.Millisecond}
+	paperNetwork = delay{time.Millisecond, 5 * time.Millisecond}
+	diskDelay    = delay{time.Millisecond, 4 * time.Millisecond}
 )
 
 // wanElections are the thesis' elections on a wide area network: the time
 // until a leader is elected, when all timers start at once.
 func wanElections(w io.Writer, trials int) {
-	head(w, fmt.Sprintf("Time to elect a leader on a WAN, ms (thesis 9.3), %d elections a line", trials), "p50", "p99.9")
+	writeHeader(w, fmt.Sprintf("Time to elect a leader on a WAN, ms (thesis 9.3), %d elections a line", trials), "p50", "p99.9")
 	for _, row := range []struct {
 		failed    int
 		published measured
 	}{{1, measured{423, 1385}}, {2, measured{469, 2853}}} {
 		e := election{
 			low: 300 * time.Millisecond, high: 600 * time.Millisecond, failed: row.failed,
-			wire: delay{30 * time.Millisecond, 40 * time.Millisecond},
+			network: delay{30 * time.Millisecond, 40 * time.Millisecond},
 		}
 		label := fmt.Sprintf("%d failed", row.failed)
 		rnd := kernel.Stream(9, label)
@@ -157,11 +157,11 @@ func wanElections(w io.Writer, trials int) {
 // the second and the third timeout follow on the first within l: three servers
 // then vote for themselves, and the fourth makes a majority of nobody.
 func splitVotes(w io.Writer, trials int) {
-	head(w, fmt.Sprintf("First elections that are split, %% (thesis 9.3), %d elections a line", trials), "published", "ours", "ratio", "exact")
+	writeHeader(w, fmt.Sprintf("First elections that are split, %% (thesis 9.3), %d elections a line", trials), "published", "ours", "ratio", "exact")
 	const width = 100 * time.Millisecond
 	for _, row := range []struct{ l, published float64 }{{.01, .06}, {.1, 5.2}, {.2, 18.1}} {
 		latency := time.Duration(row.l * float64(width))
-		e := election{low: width, high: 2 * width, failed: 1, wire: delay{latency, latency}}
+		e := election{low: width, high: 2 * width, failed: 1, network: delay{latency, latency}}
 		rnd := kernel.Stream(9, fmt.Sprint("latency ", row.l))
 		split := 0
 		for range trials {

@@ -21,20 +21,20 @@ func plainSWIM(k int) swim.Config {
 	return g
 }
 
-// quick is a network on which everything arrives at once, or not at all.
-func quick(n int, seed uint64, g swim.Config) crowd.Config {
+// fastNetwork is a network on which everything arrives at once, or not at all.
+func fastNetwork(n int, seed uint64, g swim.Config) crowd.Config {
 	return crowd.Config{Members: n, Seed: seed, Gossip: g, Delay: time.Millisecond, Jitter: time.Millisecond}
 }
 
 // swimDetection is the time from a failure to its first detection (swim 3.1).
 func swimDetection(w io.Writer, trials int) {
 	published := math.E / (math.E - 1)
-	head(w, fmt.Sprintf("Periods to the first detection of a failure (swim 3.1), %d failures a line", trials), "published", "ours", "ratio", "p99", "exact")
+	writeHeader(w, fmt.Sprintf("Periods to the first detection of a failure (swim 3.1), %d failures a line", trials), "published", "ours", "ratio", "p99", "exact")
 	for n := 8; n <= 1024; n *= 2 {
 		times := detections(n, trials)
 		p99 := percentiles(times, .99)[0] / ms(period)
 		ours := mean(times) / ms(period)
-		fmt.Fprintf(w, "%4d members          %9.3f%9.3f%9.2f%9.0f%9.3f\n", n, published, ours, ours/published, p99, firstProbe(n-1))
+		fmt.Fprintf(w, "%4d members          %9.3f%9.3f%9.2f%9.0f%9.3f\n", n, published, ours, ours/published, p99, expectedFirstProbe(n-1))
 	}
 	fmt.Fprint(w, swimDetectionNotes)
 }
@@ -42,12 +42,12 @@ func swimDetection(w io.Writer, trials int) {
 // period is the protocol period T' of the default configuration.
 const period = time.Second
 
-// firstProbe returns the expected number of periods up to the first in which
+// expectedFirstProbe returns the expected number of periods up to the first in which
 // one of n members probes a failed one, when each goes through a list of n that
 // is shuffled after each pass, and is somewhere in it. A member that has left
 // positions to go in its pass does not probe the failed one for p periods
 // with the chance, for p > left, of (1 - left/n) * (1 - (p-left)/n).
-func firstProbe(n int) float64 {
+func expectedFirstProbe(n int) float64 {
 	expected, size := 0.0, float64(n)
 	for p := 0.0; p < 2*size; p++ {
 		none := 0.0
@@ -76,12 +76,12 @@ func detections(n, trials int) []time.Duration {
 	g.Disable.Buddy = false
 	g.GossipInterval = period
 	g.Trace = func(e swim.TraceEvent) {
-		if since, is := failed[e.Member]; is && e.Step == swim.StepSuspected {
+		if since, ok := failed[e.Member]; ok && e.Step == swim.StepSuspected {
 			times = append(times, e.At-since)
 			delete(failed, e.Member)
 		}
 	}
-	cfg := quick(n, uint64(n), g)
+	cfg := fastNetwork(n, uint64(n), g)
 	cfg.InStep = true
 	c := crowd.New(cfg)
 	pick := kernel.Stream(uint64(n), "who fails")
@@ -101,7 +101,7 @@ func detections(n, trials int) []time.Duration {
 // because messages are lost (swim 3.1).
 func swimFalsePositives(w io.Writer, trials int) {
 	const members = 64
-	head(w, fmt.Sprintf("False positives a member in 1.582 periods (swim 3.1), %d members, %d periods", members, trials), "published", "ours", "ratio")
+	writeHeader(w, fmt.Sprintf("False positives a member in 1.582 periods (swim 3.1), %d members, %d periods", members, trials), "published", "ours", "ratio")
 	for _, row := range []struct {
 		q float64
 		k int
@@ -110,7 +110,7 @@ func swimFalsePositives(w io.Writer, trials int) {
 		published := (1 - direct) * math.Pow(1-indirect, float64(row.k)) * math.E / (math.E - 1)
 		g := plainSWIM(row.k)
 		g.SuspicionMult = 1000 // count the suspicions, and let nobody die of one
-		cfg := quick(members, 1, g)
+		cfg := fastNetwork(members, 1, g)
 		cfg.Loss = 1 - row.q
 		c := crowd.New(cfg)
 		c.Run(time.Duration(trials) * period)
@@ -127,26 +127,26 @@ func swimFalsePositives(w io.Writer, trials int) {
 
 // swimLoad is what SWIM costs, and how fast news spreads.
 func swimLoad(w io.Writer, trials int) {
-	head(w, "Datagrams a member and period, nothing failing (swim 5)", "published", "sent", "received")
+	writeHeader(w, "Datagrams a member and period, nothing failing (swim 5)", "published", "sent", "received")
 	for _, n := range []int{5, 15, 35, 55, 200, 1000} {
 		sent, received := traffic(n)
 		fmt.Fprintf(w, "%4d members          %9d%9.2f%9.2f\n", n, 2, sent, received)
 	}
-	head(w, fmt.Sprintf("Periods until all have heard news (swim 5), mean of %d", trials), "pings", "/log2 n", "missed", "gossip", "missed")
+	writeHeader(w, fmt.Sprintf("Periods until all have heard news (swim 5), mean of %d", trials), "pings", "/log2 n", "missed", "gossip", "missed")
 	for n := 8; n <= 1024; n *= 2 {
-		all := swim.DefaultLAN()
-		all.PushPullInterval = 0
-		alone, lost := spreading(n, trials, plainSWIM(3))
-		gossiped, missed := spreading(n, trials, all)
-		fmt.Fprintf(w, "%4d members          %9.2f%9.2f%9d%9.2f%9d\n", n, alone, alone/math.Log2(float64(n)), lost, gossiped, missed)
+		defaults := swim.DefaultLAN()
+		defaults.PushPullInterval = 0
+		piggybacked, lost := disseminationTime(n, trials, plainSWIM(3))
+		gossiped, missed := disseminationTime(n, trials, defaults)
+		fmt.Fprintf(w, "%4d members          %9.2f%9.2f%9d%9.2f%9d\n", n, piggybacked, piggybacked/math.Log2(float64(n)), lost, gossiped, missed)
 	}
-	joiners(w, max(trials/5, 1))
+	lossyPool(w, max(trials/5, 1))
 	fmt.Fprint(w, swimLoadNotes)
 }
 
 // traffic returns the datagrams that a member sends and receives in a period.
 func traffic(n int) (sent, received float64) {
-	c := crowd.New(quick(n, 1, plainSWIM(3)))
+	c := crowd.New(fastNetwork(n, 1, plainSWIM(3)))
 	const periods = 50
 	c.Run(periods * period)
 	for _, m := range c.Members() {
@@ -157,24 +157,24 @@ func traffic(n int) (sent, received float64) {
 	return sent / float64(n*periods), received / float64(n*periods)
 }
 
-// spreading returns after how many periods the last member hears of new tags
+// disseminationTime returns after how many periods the last member hears of new tags
 // of one, in the mean, and how often somebody never heard of them: each member
 // tells news a limited number of times.
-func spreading(n, trials int, g swim.Config) (periods float64, missed int) {
-	c := crowd.New(quick(n, uint64(n), g))
-	heard := 0
+func disseminationTime(n, trials int, g swim.Config) (periods float64, missed int) {
+	c := crowd.New(fastNetwork(n, uint64(n), g))
+	received := 0
 	c.OnEvent = func(_ *crowd.Member, e swim.Event) {
 		if e.Kind == swim.Updated {
-			heard++
+			received++
 		}
 	}
 	c.Run(2 * period)
 	var total time.Duration
 	for i := range trials {
-		heard = 0
+		received = 0
 		start := c.Now()
 		c.SetTags(i%n, map[string]string{"round": fmt.Sprint(i)})
-		if c.RunUntil(start+20*period, func() bool { return heard == n-1 }) {
+		if c.RunUntil(start+20*period, func() bool { return received == n-1 }) {
 			total += c.Now() - start
 		} else {
 			missed++
@@ -184,31 +184,31 @@ func spreading(n, trials int, g swim.Config) (periods float64, missed int) {
 	return total.Seconds() / period.Seconds() / float64(max(trials-missed, 1)), missed
 }
 
-// joiners is the paper's group of 17 that loses one datagram in ten, with one
+// lossyPool is the paper's group of 17 that loses one datagram in ten, with one
 // proxy and periods of two seconds. A member that anybody declares failed goes,
 // as the paper's do, and does not come back.
-func joiners(w io.Writer, trials int) {
+func lossyPool(w io.Writer, trials int) {
 	columns := []string{"published"}
-	for _, after := range joinersAfter {
+	for _, after := range sampleTimes {
 		columns = append(columns, fmt.Sprintf("%.0f min", after.Minutes()))
 	}
-	head(w, fmt.Sprintf("Members left of 17 under 10 %% loss (swim 5.2), mean of %d", trials), columns...)
+	writeHeader(w, fmt.Sprintf("Members left of 17 under 10 %% loss (swim 5.2), mean of %d", trials), columns...)
 	for _, row := range []struct {
 		published string
 		suspicion int // SuspicionMult; 0: none
 	}{{"4", 0}, {"", 3}, {"12", 4}, {"", 5}, {"", 6}} {
-		what := "no suspicion"
+		label := "no suspicion"
 		if row.suspicion > 0 {
 			g := plainSWIM(1)
-			what = fmt.Sprintf("suspicion of %.1f T'", float64(row.suspicion)*math.Log10(17)*float64(period)/float64(g.ProbeInterval))
+			label = fmt.Sprintf("suspicion of %.1f T'", float64(row.suspicion)*math.Log10(17)*float64(period)/float64(g.ProbeInterval))
 		}
-		sum := make([]float64, len(joinersAfter))
+		sum := make([]float64, len(sampleTimes))
 		for seed := range trials {
 			for i, left := range survivors(uint64(seed+1), row.suspicion) {
 				sum[i] += float64(left) / float64(trials)
 			}
 		}
-		fmt.Fprintf(w, "%-22s%9s", what, row.published)
+		fmt.Fprintf(w, "%-22s%9s", label, row.published)
 		for _, left := range sum {
 			fmt.Fprintf(w, "%9.1f", left)
 		}
@@ -216,11 +216,11 @@ func joiners(w io.Writer, trials int) {
 	}
 }
 
-// joinersAfter are the times at which the group of 17 is looked at.
-var joinersAfter = []time.Duration{time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute}
+// sampleTimes are the times at which the group of 17 is looked at.
+var sampleTimes = []time.Duration{time.Minute, 2 * time.Minute, 5 * time.Minute, 10 * time.Minute}
 
 // survivors returns how many of 17 members nobody has taken for failed, at each
-// of joinersAfter. Without suspicion the first failed probe is a member's end.
+// of sampleTimes. Without suspicion the first failed probe is a member's end.
 func survivors(seed uint64, suspicion int) (left []int) {
 	g := plainSWIM(1)
 	g.ProbeInterval, g.ProbeTimeout = 2*time.Second, time.Second
@@ -233,7 +233,7 @@ func survivors(seed uint64, suspicion int) (left []int) {
 			}
 		}
 	}
-	cfg := quick(17, seed, g)
+	cfg := fastNetwork(17, seed, g)
 	cfg.Loss = .1
 	c := crowd.New(cfg)
 	c.OnEvent = func(_ *crowd.Member, e swim.Event) {
@@ -241,7 +241,7 @@ func survivors(seed uint64, suspicion int) (left []int) {
 			gone[e.Member.Name] = true
 		}
 	}
-	for _, after := range joinersAfter {
+	for _, after := range sampleTimes {
 		for c.Now() < after {
 			c.Run(c.Now() + 100*time.Millisecond)
 			for i, m := range c.Members() {

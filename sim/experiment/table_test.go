@@ -31,10 +31,10 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// TestMediansAreThosePublished: "the medians within 15 %", where the setting is
+// TestMediansMatchPublished: "the medians within 15 %", where the setting is
 // the published one.
-func TestMediansAreThosePublished(t *testing.T) {
-	wan := election{low: 300 * time.Millisecond, high: 600 * time.Millisecond, wire: delay{30 * time.Millisecond, 40 * time.Millisecond}}
+func TestMediansMatchPublished(t *testing.T) {
+	wan := election{low: 300 * time.Millisecond, high: 600 * time.Millisecond, network: delay{30 * time.Millisecond, 40 * time.Millisecond}}
 	for _, c := range []struct {
 		failed    int
 		published float64
@@ -55,11 +55,11 @@ func TestMediansAreThosePublished(t *testing.T) {
 // mean and of the worst error are within the published bounds.
 func TestCoordinatesAreAsAccurateAsPublished(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs many trials for each topology")
-	for _, place := range terrains() {
-		ours := place.medians(1000)
-		if ours.mean > place.published.mean || ours.worst > place.published.worst {
+	for _, topo := range topologies() {
+		ours := topo.medians(1000)
+		if ours.mean > topo.published.mean || ours.worst > topo.published.worst {
 			t.Errorf("%s: mean %.6f and worst %.6f, published are %.6f and %.6f",
-				place.name, ours.mean, ours.worst, place.published.mean, place.published.worst)
+				topo.name, ours.mean, ours.worst, topo.published.mean, topo.published.worst)
 		}
 	}
 }
@@ -67,11 +67,11 @@ func TestCoordinatesAreAsAccurateAsPublished(t *testing.T) {
 // TestElectionNeedsAMajority: three of five elect a leader, two never do.
 func TestElectionNeedsAMajority(t *testing.T) {
 	e := election{low: 100 * time.Millisecond, high: 200 * time.Millisecond, failed: 2, behind: 3}
-	if r := e.run(kernel.Stream(1, "all alike")); r.won == noLeaderFor {
+	if r := e.run(kernel.Stream(1, "all alike")); r.won == trialTimeout {
 		t.Error("of three that lack the same entry none was elected")
 	}
 	e.failed, e.behind = 3, 1
-	if r := e.run(kernel.Stream(1, "a minority")); r.won != noLeaderFor {
+	if r := e.run(kernel.Stream(1, "a minority")); r.won != trialTimeout {
 		t.Errorf("two of five elected a leader after %v", r.won)
 	}
 }

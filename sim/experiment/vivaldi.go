@@ -11,9 +11,9 @@ import (
 	"praetor/swim/coordinate"
 )
 
-// A terrain is a set of members whose round trips are known, to see how well
+// A topology is a set of members whose round trips are known, to see how well
 // coordinates predict them.
-type terrain struct {
+type topology struct {
 	name      string
 	members   int
 	rtt       func(i, j int) time.Duration // for i < j
@@ -23,11 +23,11 @@ type terrain struct {
 // accuracy is how wrong the predictions are, relative to the round trips.
 type accuracy struct{ mean, worst float64 }
 
-// terrains are those of Serf's own tests, with the errors that it allows itself
+// topologies are those of Serf's own tests, with the errors that it allows itself
 // there, after a thousand cycles.
-func terrains() []terrain {
+func topologies() []topology {
 	const near, far = time.Millisecond, 10 * time.Millisecond
-	apart := func(i, j int) time.Duration { return time.Duration(j-i) * far }
+	line := func(i, j int) time.Duration { return time.Duration(j-i) * far }
 	grid := func(i, j int) time.Duration {
 		dx, dy := float64(i%5-j%5), float64(i/5-j/5)
 		return time.Duration(math.Hypot(dx, dy) * float64(far))
@@ -39,15 +39,15 @@ func terrains() []terrain {
 		return near
 	}
 	rnd := kernel.Stream(1, "vivaldi terrain")
-	var drawn [25][25]time.Duration
-	for i := range drawn {
-		for j := range drawn {
-			drawn[i][j] = time.Duration((100 + 10*rnd.NormFloat64()) * float64(time.Millisecond))
+	var randomRTT [25][25]time.Duration
+	for i := range randomRTT {
+		for j := range randomRTT {
+			randomRTT[i][j] = time.Duration((100 + 10*rnd.NormFloat64()) * float64(time.Millisecond))
 		}
 	}
-	random := func(i, j int) time.Duration { return drawn[i][j] }
-	return []terrain{
-		{"a line of 10, 10 ms apart", 10, apart, accuracy{.0031, .0130}},
+	random := func(i, j int) time.Duration { return randomRTT[i][j] }
+	return []topology{
+		{"a line of 10, 10 ms apart", 10, line, accuracy{.0031, .0130}},
 		{"a grid of 5 by 5, 10 ms apart", 25, grid, accuracy{.0016, .0230}},
 		{"two sites of 1 ms, 10 ms apart", 25, split, accuracy{.000060, .00048}},
 		{"random, N(100 ms, 10 ms)", 25, random, accuracy{.075, .33}},
@@ -59,10 +59,10 @@ const runs = 11
 
 // medians explores the terrain several times and returns the median of each
 // figure.
-func (t terrain) medians(cycles int) accuracy {
+func (t topology) medians(cycles int) accuracy {
 	var means, worsts []float64
 	for run := range runs {
-		a := t.judge(t.explore(uint64(run), cycles))
+		a := t.evaluate(t.simulate(uint64(run), cycles))
 		means, worsts = append(means, a.mean), append(worsts, a.worst)
 	}
 	slices.Sort(means)
@@ -70,8 +70,8 @@ func (t terrain) medians(cycles int) accuracy {
 	return accuracy{means[runs/2], worsts[runs/2]}
 }
 
-// explore lets every member measure one other at random in each cycle.
-func (t terrain) explore(seed uint64, cycles int) []*coordinate.Client {
+// simulate lets every member measure one other at random in each cycle.
+func (t topology) simulate(seed uint64, cycles int) []*coordinate.Client {
 	rnd := kernel.Stream(seed, "vivaldi "+t.name)
 	clients := make([]*coordinate.Client, t.members)
 	for i := range clients {
@@ -91,15 +91,15 @@ func (t terrain) explore(seed uint64, cycles int) []*coordinate.Client {
 	return clients
 }
 
-// judge compares the predictions for all pairs with the truth.
-func (t terrain) judge(clients []*coordinate.Client) (a accuracy) {
+// evaluate compares the predictions for all pairs with the truth.
+func (t topology) evaluate(clients []*coordinate.Client) (a accuracy) {
 	pairs := 0
 	for i := range clients {
 		for j := i + 1; j < len(clients); j++ {
 			truth := t.rtt(i, j).Seconds()
-			wrong := math.Abs(clients[i].DistanceTo(clients[j].Coordinate()).Seconds()-truth) / truth
-			a.worst = max(a.worst, wrong)
-			a.mean += wrong
+			relErr := math.Abs(clients[i].DistanceTo(clients[j].Coordinate()).Seconds()-truth) / truth
+			a.worst = max(a.worst, relErr)
+			a.mean += relErr
 			pairs++
 		}
 	}
@@ -110,13 +110,13 @@ func (t terrain) judge(clients []*coordinate.Client) (a accuracy) {
 // vivaldi is the table of how well network coordinates predict round trips.
 func vivaldi(w io.Writer, cycles int) {
 	fmt.Fprintf(w, "\nError of the predicted round trips, %% of the round trip, %d cycles\n\n%32s%12s%12s\n", cycles, "", "mean", "worst")
-	for _, t := range terrains() {
+	for _, t := range topologies() {
 		ours := t.medians(cycles)
 		for _, row := range []struct {
-			label, what string
+			label, source string
 			accuracy
 		}{{t.name, "published", t.published}, {"", "ours", ours}} {
-			fmt.Fprintf(w, "%-32s%12.3f%12.3f  %s\n", row.label, 100*row.mean, 100*row.worst, row.what)
+			fmt.Fprintf(w, "%-32s%12.3f%12.3f  %s\n", row.label, 100*row.mean, 100*row.worst, row.source)
 		}
 	}
 	fmt.Fprint(w, vivaldiNotes)

@@ -105,10 +105,10 @@ const (
 
 // description describes a fault.
 type description struct {
-	name string
-	rate bool // it strikes with a probability; else a step injects it
-	sure bool // it must have an effect once it has fired; a rate, once it has fired often
-	what string
+	name        string
+	rate        bool // it strikes with a probability; else a step injects it
+	needsEffect bool // it must have an effect once it has fired; a rate, once it has fired often
+	effect      string
 }
 
 // descriptions describes all kinds. Each text says what counts as an effect of

@@ -10,8 +10,8 @@ import (
 // strike with how often it did. If a configured fault never strikes, the run
 // has not tested what it claims to test, and only the ledger shows that.
 type Ledger struct {
-	counts [Kinds]count
-	off    int64 // faults and triggers that were cancelled before they could strike
+	counts   [Kinds]count
+	canceled int64 // faults and triggers that were cancelled before they could strike
 }
 
 // count has the numbers for one kind of fault.
@@ -31,11 +31,11 @@ type Count struct {
 }
 
 // Chance records one opportunity of a rate, and whether it struck.
-func (l *Ledger) Chance(f Kind, p PPM, struck bool) {
+func (l *Ledger) Chance(f Kind, p PPM, fired bool) {
 	c := &l.counts[f]
 	c.chances++
 	c.expected += int64(p)
-	if struck {
+	if fired {
 		c.fired++
 	}
 }
@@ -50,11 +50,11 @@ func (l *Ledger) Fire(f Kind) { l.counts[f].fired++ }
 func (l *Ledger) Effect(f Kind) { l.counts[f].effective++ }
 
 // CallOff records that n faults were cancelled.
-func (l *Ledger) CallOff(n int) { l.off += int64(n) }
+func (l *Ledger) CallOff(n int) { l.canceled += int64(n) }
 
 // Add adds the counts of another run.
 func (l *Ledger) Add(o Ledger) {
-	l.off += o.off
+	l.canceled += o.canceled
 	for f := range l.counts {
 		c, d := &l.counts[f], o.counts[f]
 		c.chances += d.chances
@@ -91,19 +91,19 @@ func (l *Ledger) String() string {
 			fmt.Fprintf(&b, "%-16s %12.1f %9d %9d\n", f, l.configured(f), c.fired, c.effective)
 		}
 	}
-	if l.off > 0 {
-		fmt.Fprintf(&b, "%-16s %12d\n", "called off", l.off)
+	if l.canceled > 0 {
+		fmt.Fprintf(&b, "%-16s %12d\n", "called off", l.canceled)
 	}
 	return b.String()
 }
 
-// unlikely sets the probability below which a count cannot be chance:
+// maxSurprise sets the probability below which a count cannot be chance:
 // e^-unlikely, which is about one in 10^13.
-const unlikely = 30
+const maxSurprise = 30
 
-// many is the number of times after which a fault must have had an effect, or
+// minSamples is the number of times after which a fault must have had an effect, or
 // have found a target.
-const many = 100
+const minSamples = 100
 
 // Verdict returns an error if the faults did not strike as configured:
 //
@@ -118,11 +118,11 @@ func (l *Ledger) Verdict() error {
 	for f := range Kinds {
 		c, want := l.counts[f], l.configured(f)
 		switch kind := descriptions[f]; {
-		case kind.rate && surprise(float64(c.fired), want) > unlikely:
+		case kind.rate && surprise(float64(c.fired), want) > maxSurprise:
 			return fmt.Errorf("%s: %d times in %d chances, want about %.0f", f, c.fired, c.chances, want)
-		case kind.sure && c.effective == 0 && (c.fired > many || c.fired > 0 && !kind.rate):
+		case kind.needsEffect && c.effective == 0 && (c.fired > minSamples || c.fired > 0 && !kind.rate):
 			return fmt.Errorf("%s: fired %d times, and never changed anything", f, c.fired)
-		case !kind.rate && c.fired == 0 && c.expected > many:
+		case !kind.rate && c.fired == 0 && c.expected > minSamples:
 			return fmt.Errorf("%s: asked for %d times, and never done", f, c.expected)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestARateThatStrikesOftenAndChangesNothingShows(t *testing.T) {
+func TestVerdictRequiresEffectFromFrequentRate(t *testing.T) {
 	for _, c := range []struct {
 		effective int64
 		ok        bool
@@ -18,9 +18,9 @@ func TestARateThatStrikesOftenAndChangesNothingShows(t *testing.T) {
 	}
 }
 
-// TestARateThatIsOffByMoreThanChanceAllowsShows: a hundredth of the configured
+// TestVerdictRejectsImprobableCounts: a hundredth of the configured
 // rate, none at all, or too much.
-func TestARateThatIsOffByMoreThanChanceAllowsShows(t *testing.T) {
+func TestVerdictRejectsImprobableCounts(t *testing.T) {
 	for _, c := range []struct {
 		fired int64
 		ok    bool
@@ -33,7 +33,7 @@ func TestARateThatIsOffByMoreThanChanceAllowsShows(t *testing.T) {
 	}
 }
 
-func TestARateThatNeverChangesAnythingShows(t *testing.T) {
+func TestVerdictNamesRateWithoutEffect(t *testing.T) {
 	var l Ledger
 	l.counts[Duplicate] = count{chances: 2000, expected: 200 * Million, fired: 200}
 	if err := l.Verdict(); err == nil || !strings.Contains(err.Error(), "duplicate") {
@@ -41,7 +41,7 @@ func TestARateThatNeverChangesAnythingShows(t *testing.T) {
 	}
 }
 
-func TestAFewChancesProveNothing(t *testing.T) {
+func TestVerdictAcceptsSmallSamples(t *testing.T) {
 	var l Ledger
 	l.counts[Loss] = count{chances: 100, expected: 20 * Million}
 	if err := l.Verdict(); err != nil {
@@ -49,7 +49,7 @@ func TestAFewChancesProveNothing(t *testing.T) {
 	}
 }
 
-func TestLedgersAddUp(t *testing.T) {
+func TestAddSumsCounts(t *testing.T) {
 	var a, b Ledger
 	a.Chance(Loss, 250_000, true)
 	b.Chance(Loss, 500_000, false)

@@ -9,23 +9,23 @@ import (
 
 // String tells what the operation was and how it ended.
 func (o *Op) String() string {
-	what := o.Request()
+	req := o.Request()
 	switch {
 	case o.Outcome == Unmet:
-		return fmt.Sprintf("%s: unmet at index %d", what, o.Index)
+		return fmt.Sprintf("%s: unmet at index %d", req, o.Index)
 	case o.Outcome != Acked:
-		return fmt.Sprintf("%s: %s: %v", what, o.Outcome, o.Err)
+		return fmt.Sprintf("%s: %s: %v", req, o.Outcome, o.Err)
 	case o.Kind.Writes():
-		return fmt.Sprintf("%s: ok at index %d", what, o.Index)
+		return fmt.Sprintf("%s: ok at index %d", req, o.Index)
 	case o.Kind == List:
-		return fmt.Sprintf("%s: %s at index %d", what, rowsText(o.Found), o.Index)
+		return fmt.Sprintf("%s: %s at index %d", req, formatRows(o.Found), o.Index)
 	case len(o.Found) == 0:
-		return fmt.Sprintf("%s: %q at index %d", what, "", o.Index)
+		return fmt.Sprintf("%s: %q at index %d", req, "", o.Index)
 	}
-	return fmt.Sprintf("%s: %q at index %d", what, Short(o.Found[0].Value), o.Found[0].Index)
+	return fmt.Sprintf("%s: %q at index %d", req, Short(o.Found[0].Value), o.Found[0].Index)
 }
 
-func rowsText(list []Row) string {
+func formatRows(list []Row) string {
 	if len(list) == 0 {
 		return "nothing"
 	}
@@ -38,23 +38,23 @@ func rowsText(list []Row) string {
 
 // Request tells what was asked for.
 func (o *Op) Request() string {
-	what := o.Kind.String() + " " + o.Key
+	req := o.Kind.String() + " " + o.Key
 	if o.Kind.Puts() {
-		what += "=" + Short(o.Value)
+		req += "=" + Short(o.Value)
 	}
 	if o.Kind.Conditional() {
-		what += fmt.Sprintf(" if at %d", o.Want)
+		req += fmt.Sprintf(" if at %d", o.Want)
 	}
 	if o.Past > 0 {
-		what += fmt.Sprintf(" past %d", o.Past)
+		req += fmt.Sprintf(" past %d", o.Past)
 	}
 	if !o.Kind.Writes() && o.Mode == state.Stale {
-		what += " stale"
+		req += " stale"
 	}
 	if o.Datacenter != "" {
-		what += " in " + o.Datacenter
+		req += " in " + o.Datacenter
 	}
-	return what + " via " + o.Via
+	return req + " via " + o.Via
 }
 
 // Short returns the front of a long value.

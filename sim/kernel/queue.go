@@ -52,14 +52,14 @@ func (q *Queue) Take() Event {
 	q.heap[n] = Event{} // so that the garbage collector can free the closure
 	q.heap = q.heap[:n]
 	if n > 0 {
-		q.sink(last)
+		q.siftDown(last)
 	}
 	return first
 }
 
-// sink puts e at the root of the heap, and moves it down below all events that
+// siftDown puts e at the root of the heap, and moves it down below all events that
 // happen before it.
-func (q *Queue) sink(e Event) {
+func (q *Queue) siftDown(e Event) {
 	i := 0
 	for {
 		child := 2*i + 1

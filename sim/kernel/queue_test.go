@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestEventsComeInOrder compares the heap with a sorted list.
-func TestEventsComeInOrder(t *testing.T) {
+// TestQueueOrdersEvents compares the heap with a sorted list.
+func TestQueueOrdersEvents(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var q Queue
 	var want []Event

@@ -26,50 +26,50 @@ type checker struct {
 // These limits end an endless loop in the reader's code. Correct code needs less
 // than a hundredth of them.
 const (
-	scriptLimit = time.Minute
-	runLimit    = 2 * time.Minute // of the simulator, for each run
-	buildLimit  = time.Hour
+	scriptTimeout = time.Minute
+	runTimeout    = 2 * time.Minute // of the simulator, for each run
+	buildTimeout  = time.Hour
 )
 
 // checkScripts runs the lab's scripts one by one, and then all of the package.
 func (c checker) checkScripts(ctx context.Context) error {
 	program := filepath.Join(c.tmp, "scripts.exe") // Windows needs the suffix, and others do not mind
-	if out, err := run(ctx, buildLimit, c.dir, "go", "test", "-c", "-vet=off", "-o", program, "./"+c.pkg); err != nil {
-		what := "the code does not compile"
-		if strings.Contains(out, "go: downloading") && strings.Contains(out, "[setup failed]") && !ownFrame.MatchString(out) {
-			what = "Go could not download a module that the tests need; your code was not tested"
+	if out, err := run(ctx, buildTimeout, c.dir, "go", "test", "-c", "-vet=off", "-o", program, "./"+c.pkg); err != nil {
+		title := "the code does not compile"
+		if strings.Contains(out, "go: downloading") && strings.Contains(out, "[setup failed]") && !labFrame.MatchString(out) {
+			title = "Go could not download a module that the tests need; your code was not tested"
 		}
-		return c.verdict(err, what, out, "go vet ./"+c.pkg)
+		return c.report(err, title, out, "go vet ./"+c.pkg)
 	}
-	try := func(what, pattern string, limit time.Duration) error {
-		out, err := run(ctx, limit, filepath.Join(c.dir, c.pkg), program, "-test.run", pattern, "-test.failfast")
+	try := func(title, pattern string, timeout time.Duration) error {
+		out, err := run(ctx, timeout, filepath.Join(c.dir, c.pkg), program, "-test.run", pattern, "-test.failfast")
 		problem := c.firstProblem(out)
 		if m := failedScript.FindStringSubmatch(out); m != nil {
 			pattern = "TestScripts/^" + m[1] + "$"
-			script := short(filepath.Join(c.dir, c.pkg, "testdata", m[1]+".txt"))
+			script := relPath(filepath.Join(c.dir, c.pkg, "testdata", m[1]+".txt"))
 			problem = fmt.Sprintf("%s\n\nThe first comment in %s explains the case.", strings.TrimSpace(problem), script)
 		}
-		return c.verdict(err, what, problem, fmt.Sprintf("go test ./%s -run '%s'", c.pkg, pattern))
+		return c.report(err, title, problem, fmt.Sprintf("go test ./%s -run '%s'", c.pkg, pattern))
 	}
 	for i, name := range c.scripts {
-		what := fmt.Sprintf("script %d of %d: %s/testdata/%s.txt", i+1, len(c.scripts), c.pkg, name)
-		if err := try(what, "TestScripts/^"+name+"$", scriptLimit); err != nil {
+		title := fmt.Sprintf("script %d of %d: %s/testdata/%s.txt", i+1, len(c.scripts), c.pkg, name)
+		if err := try(title, "TestScripts/^"+name+"$", scriptTimeout); err != nil {
 			return err
 		}
 	}
-	return try("all scripts in "+c.pkg+"/testdata", "TestScripts", 10*scriptLimit)
+	return try("all scripts in "+c.pkg+"/testdata", "TestScripts", 10*scriptTimeout)
 }
 
 // checkSimulator builds the simulator, and plays the lab's scenarios and random runs.
 func (c checker) checkSimulator(ctx context.Context, seeds uint) error {
 	fmt.Fprintln(c.out, "      building the simulator with your code")
 	program := filepath.Join(c.tmp, "sim.exe")
-	if out, err := run(ctx, buildLimit, c.dir, "go", "build", "-buildvcs=false", "-o", program, "./cmd/sim"); err != nil {
-		return c.verdict(err, "the simulator does not compile", out, "go vet ./cmd/sim")
+	if out, err := run(ctx, buildTimeout, c.dir, "go", "build", "-buildvcs=false", "-o", program, "./cmd/sim"); err != nil {
+		return c.report(err, "the simulator does not compile", out, "go vet ./cmd/sim")
 	}
-	try := func(what string, runs uint, args ...string) error {
-		out, err := run(ctx, time.Duration(runs)*runLimit, c.dir, program, args...)
-		return c.verdict(err, what, brokenRule(out), "go run ./cmd/sim "+strings.Join(args, " "))
+	try := func(title string, runs uint, args ...string) error {
+		out, err := run(ctx, time.Duration(runs)*runTimeout, c.dir, program, args...)
+		return c.report(err, title, failureReport(out), "go run ./cmd/sim "+strings.Join(args, " "))
 	}
 	for _, name := range c.scenarios {
 		if err := try("scenario "+name, 1, "run", name); err != nil {
@@ -80,31 +80,31 @@ func (c checker) checkSimulator(ctx context.Context, seeds uint) error {
 }
 
 // run runs a program in a folder and returns its output.
-func run(ctx context.Context, limit time.Duration, dir, program string, args ...string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+func run(ctx context.Context, timeout time.Duration, dir, program string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = dir
 	cmd.Env = append(cmd.Environ(), "GOWORK=off")
 	out, err := cmd.CombinedOutput()
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Sprintf("It did not end within %v. Look for an endless loop.", limit), err
+		return fmt.Sprintf("It did not end within %v. Look for an endless loop.", timeout), err
 	}
 	return string(out), err
 }
 
-// verdict prints the outcome of one test, whose program ended with err. For a
+// report prints the outcome of one test, whose program ended with err. For a
 // failure it adds the problem, and the command that repeats the test.
-func (c checker) verdict(err error, what, problem, again string) error {
+func (c checker) report(err error, title, problem, repeatCmd string) error {
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
-		fmt.Fprintf(c.out, "ok    %s\n", what)
+		fmt.Fprintf(c.out, "ok    %s\n", title)
 		return nil
 	case !errors.As(err, &exit):
 		return err
 	}
-	fmt.Fprintf(c.out, "FAIL  %s\n\n%s\n\nTo repeat this test:\n  (cd %q && %s)\n", what, strings.TrimSpace(problem), short(c.dir), again)
+	fmt.Fprintf(c.out, "FAIL  %s\n\n%s\n\nTo repeat this test:\n  (cd %q && %s)\n", title, strings.TrimSpace(problem), relPath(c.dir), repeatCmd)
 	return command.ErrFailed
 }
 
@@ -113,7 +113,7 @@ var (
 	testEnd      = regexp.MustCompile(`(?m)^(FAIL|panic: | *--- FAIL)`)
 	panicked     = regexp.MustCompile(`(?m)^panic: (.*?)(?: \[recovered.*)?$`)
 	failedScript = regexp.MustCompile(`--- FAIL: TestScripts/(\S+)`)
-	ownFrame     = regexp.MustCompile(`lab\.go:\d+`)
+	labFrame     = regexp.MustCompile(`lab\.go:\d+`)
 )
 
 // firstProblem shortens the output of a script to its first difference or its panic.
@@ -122,17 +122,17 @@ func (c checker) firstProblem(out string) string {
 	if messages := testMessage.Split(out, 3); len(messages) > 1 {
 		return strings.ReplaceAll(testEnd.Split(messages[1], 2)[0], "\n            ", "\n")
 	}
-	if m, frame := panicked.FindStringSubmatch(out), ownFrame.FindString(out); m != nil && frame != "" {
+	if m, frame := panicked.FindStringSubmatch(out), labFrame.FindString(out); m != nil && frame != "" {
 		return fmt.Sprintf("%s/%s: panic: %s", c.pkg, frame, m[1])
 	}
 	return out
 }
 
-// brokenRule shortens the output of the simulator to the account of the failure,
+// failureReport shortens the output of the simulator to the account of the failure,
 // without the trace before it and the table of faults after it.
-func brokenRule(out string) string {
-	if _, account, ok := strings.Cut(out, "FAILED "); ok {
-		out, _, _ = strings.Cut(account, "\nfault ")
+func failureReport(out string) string {
+	if _, report, ok := strings.Cut(out, "FAILED "); ok {
+		out, _, _ = strings.Cut(report, "\nfault ")
 	}
 	return out
 }

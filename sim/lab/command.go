@@ -30,7 +30,7 @@ func Run(ctx context.Context, out io.Writer, args []string) error {
 	flags := flag.NewFlagSet("lab", flag.ContinueOnError)
 	flags.SetOutput(out)
 	seeds := flags.Uint("seeds", 100, "how many runs with random faults")
-	l, err := named(args[0])
+	l, err := findLab(args[0])
 	if err != nil {
 		return fmt.Errorf("sim lab: %w", err)
 	}
@@ -40,34 +40,34 @@ func Run(ctx context.Context, out io.Writer, args []string) error {
 	if *seeds < 1 || *seeds > maxSeeds {
 		return fmt.Errorf("sim lab: -seeds is %d, and must be 1 to %d", *seeds, maxSeeds)
 	}
-	if err := l.work(ctx, out, *seeds); err != nil {
+	if err := l.setUpOrTest(ctx, out, *seeds); err != nil {
 		return fmt.Errorf("sim lab %s: %w", l.name, err)
 	}
 	return nil
 }
 
-// work hands the lab out, or tests it.
-func (l lab) work(ctx context.Context, out io.Writer, seeds uint) error {
-	root, err := repository()
+// setUpOrTest hands the lab out, or tests it.
+func (l lab) setUpOrTest(ctx context.Context, out io.Writer, seeds uint) error {
+	root, err := repositoryRoot()
 	if err != nil {
 		return err
 	}
 	dir := filepath.Join(root, "data", "labs", l.name)
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		if err := l.handOut(root, dir); err != nil {
+		if err := l.setUp(root, dir); err != nil {
 			return err
 		}
-		return l.introduce(out, dir)
+		return l.printInstructions(out, dir)
 	}
 	if _, err := os.Stat(l.file(dir)); err != nil {
-		return fmt.Errorf("%w; to start again, remove %s", err, short(dir))
+		return fmt.Errorf("%w; to start again, remove %s", err, relPath(dir))
 	}
 	tmp, err := os.MkdirTemp("", "praetor-lab-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(tmp)
-	fmt.Fprintf(out, "Testing %s\n", short(l.file(dir)))
+	fmt.Fprintf(out, "Testing %s\n", relPath(l.file(dir)))
 	c := checker{lab: l, dir: dir, tmp: tmp, out: out}
 	if err := c.checkScripts(ctx); err != nil {
 		return err
@@ -75,21 +75,21 @@ func (l lab) work(ctx context.Context, out io.Writer, seeds uint) error {
 	if err := c.checkSimulator(ctx, seeds); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "\nYour code passes. Compare it with the functions in %s.\n", short(filepath.Join(root, l.pkg)))
+	fmt.Fprintf(out, "\nYour code passes. Compare it with the functions in %s.\n", relPath(filepath.Join(root, l.pkg)))
 	return nil
 }
 
-// introduce tells the reader what to do with a lab that was just handed out.
-func (l lab) introduce(out io.Writer, dir string) error {
+// printInstructions tells the reader what to do with a lab that was just handed out.
+func (l lab) printInstructions(out io.Writer, dir string) error {
 	text, err := l.handout()
 	if err != nil {
 		return err
 	}
-	tasks, err := functions(text)
+	tasks, err := parseFunctions(text)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "Read %s. Then write these functions in %s:\n\n", l.chapters, short(l.file(dir)))
+	fmt.Fprintf(out, "Read %s. Then write these functions in %s:\n\n", l.chapters, relPath(l.file(dir)))
 	for _, f := range tasks {
 		summary, _, _ := strings.Cut(f.doc, "\n")
 		fmt.Fprintf(out, "  %s\n", summary)
@@ -98,9 +98,9 @@ func (l lab) introduce(out io.Writer, dir string) error {
 	return nil
 }
 
-// repository returns the root of the repository that the working directory is in.
+// repositoryRoot returns the root of the repository that the working directory is in.
 // The copy of a lab does not count as one.
-func repository() (string, error) {
+func repositoryRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {
 		return "", err
@@ -114,8 +114,8 @@ func repository() (string, error) {
 	return "", errors.New("a lab is a copy of the source code: run this in Praetor's repository, or in a folder below it")
 }
 
-// short returns a path relative to the working directory, if that is possible.
-func short(path string) string {
+// relPath returns a path relative to the working directory, if that is possible.
+func relPath(path string) string {
 	wd, _ := os.Getwd() // without it, Rel fails
 	if rel, err := filepath.Rel(wd, path); err == nil {
 		return rel

@@ -13,41 +13,41 @@ import (
 	"strings"
 )
 
-// handOut makes dir a copy of the module at root, with the handout in the place of
+// setUp makes dir a copy of the module at root, with the handout in the place of
 // the real functions. The folder appears only when it is complete.
-func (l lab) handOut(root, dir string) error {
+func (l lab) setUp(root, dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err
 	}
-	draft, err := os.MkdirTemp(filepath.Dir(dir), ".draft-")
+	tmp, err := os.MkdirTemp(filepath.Dir(dir), ".draft-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(draft)
-	if err := copyModule(root, draft); err != nil {
+	defer os.RemoveAll(tmp)
+	if err := copyModule(root, tmp); err != nil {
 		return err
 	}
 	text, err := l.handout()
 	if err != nil {
 		return err
 	}
-	tasks, err := functions(text)
+	tasks, err := parseFunctions(text)
 	if err != nil {
 		return err
 	}
-	sources, err := fs.Glob(os.DirFS(draft), l.pkg+"/*.go")
+	sources, err := fs.Glob(os.DirFS(tmp), l.pkg+"/*.go")
 	if err != nil {
 		return err
 	}
 	for _, file := range sources {
-		if err := removeFunctions(filepath.Join(draft, file), tasks); err != nil {
+		if err := removeFunctions(filepath.Join(tmp, file), tasks); err != nil {
 			return err
 		}
 	}
-	if err := os.WriteFile(l.file(draft), text, 0o644); err != nil {
+	if err := os.WriteFile(l.file(tmp), text, 0o644); err != nil {
 		return err
 	}
-	return os.Rename(draft, dir)
+	return os.Rename(tmp, dir)
 }
 
 // copyModule copies the sources of the module, without what builds and runs have
@@ -81,8 +81,8 @@ type function struct {
 	source string // with its comment
 }
 
-// functions returns the functions of a Go file, in order.
-func functions(src []byte) ([]function, error) {
+// parseFunctions returns the functions of a Go file, in order.
+func parseFunctions(src []byte) ([]function, error) {
 	set := token.NewFileSet()
 	file, err := parser.ParseFile(set, "", src, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
@@ -114,7 +114,7 @@ func removeFunctions(file string, tasks []function) error {
 	if err != nil {
 		return err
 	}
-	all, err := functions(src)
+	all, err := parseFunctions(src)
 	if err != nil {
 		return &fs.PathError{Op: "parse", Path: file, Err: err}
 	}

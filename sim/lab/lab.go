@@ -58,8 +58,8 @@ func (l lab) handout() ([]byte, error) { return handouts.ReadFile(l.name + ".go.
 // file returns the reader's file in a copy of the module.
 func (l lab) file(dir string) string { return filepath.Join(dir, l.pkg, "lab.go") }
 
-// named returns the lab with that name.
-func named(name string) (lab, error) {
+// findLab returns the lab with that name.
+func findLab(name string) (lab, error) {
 	var names []string
 	for _, l := range labs {
 		if l.name == name {

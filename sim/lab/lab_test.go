@@ -32,7 +32,7 @@ func write(t *testing.T, file, text string) {
 
 func functionsIn(t *testing.T, file string) []function {
 	t.Helper()
-	all, err := functions([]byte(read(t, file)))
+	all, err := parseFunctions([]byte(read(t, file)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,8 +62,8 @@ func solution(t *testing.T, l lab) string {
 	return "package " + l.pkg + "\n" + text
 }
 
-// failure returns the output of scripts that must fail.
-func failure(t *testing.T, c checker) string {
+// mustFailScripts returns the output of scripts that must fail.
+func mustFailScripts(t *testing.T, c checker) string {
 	t.Helper()
 	var out strings.Builder
 	c.out = &out
@@ -73,7 +73,7 @@ func failure(t *testing.T, c checker) string {
 	return out.String()
 }
 
-func TestALabFailsAsHandedOutAndPassesWithTheRealFunctions(t *testing.T) {
+func TestLabsFailWithStubsAndPassWithSolution(t *testing.T) {
 	testdepth.SkipIfShort(t, "it copies the module for each lab")
 	tmp := t.TempDir() // one folder for all labs, so that the go command compiles less
 	for _, l := range labs {
@@ -81,7 +81,7 @@ func TestALabFailsAsHandedOutAndPassesWithTheRealFunctions(t *testing.T) {
 			var out strings.Builder
 			c := checker{lab: l, dir: filepath.Join(tmp, "copy"), tmp: tmp, out: &out}
 			defer os.RemoveAll(c.dir)
-			if err := l.handOut(root, c.dir); err != nil {
+			if err := l.setUp(root, c.dir); err != nil {
 				t.Fatal(err)
 			}
 			for _, name := range l.scripts { // go test passes if a name matches nothing
@@ -91,7 +91,7 @@ func TestALabFailsAsHandedOutAndPassesWithTheRealFunctions(t *testing.T) {
 			if !testdepth.Full() {
 				return // compiling takes seconds for each lab
 			}
-			if got := failure(t, c); !strings.Contains(got, "is not written yet") || strings.Contains(got, "goroutine") {
+			if got := mustFailScripts(t, c); !strings.Contains(got, "is not written yet") || strings.Contains(got, "goroutine") {
 				t.Errorf("as handed out, it must name a missing function:\n%s", got)
 			}
 			write(t, l.file(c.dir), solved)
@@ -106,33 +106,33 @@ func TestALabFailsAsHandedOutAndPassesWithTheRealFunctions(t *testing.T) {
 	}
 }
 
-func TestAMistakeIsShownOnceWithItsPlace(t *testing.T) {
+func TestMistakeIsReportedOnceWithLocation(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it compiles a copy of the module")
 	c := checker{lab: labs[0], dir: filepath.Join(t.TempDir(), "copy"), tmp: t.TempDir()}
-	if err := c.handOut(root, c.dir); err != nil {
+	if err := c.setUp(root, c.dir); err != nil {
 		t.Fatal(err)
 	}
 	write(t, c.file(c.dir), strings.Replace(solution(t, c.lab), "free && upToDate", "free", 1))
-	if got := failure(t, c); strings.Count(got, "\nwant:\n") != 1 || !strings.Contains(got, "election_up_to_date.txt:") {
+	if got := mustFailScripts(t, c); strings.Count(got, "\nwant:\n") != 1 || !strings.Contains(got, "election_up_to_date.txt:") {
 		t.Errorf("a vote for any log:\n%s", got)
 	}
 	write(t, c.file(c.dir), "package raft\n\nfunc {\n")
-	if got := failure(t, c); !strings.Contains(got, "does not compile") || !strings.Contains(got, "lab.go:3") {
+	if got := mustFailScripts(t, c); !strings.Contains(got, "does not compile") || !strings.Contains(got, "lab.go:3") {
 		t.Errorf("a syntax error:\n%s", got)
 	}
 }
 
-func TestAMissingModuleIsNotBlamedOnTheReader(t *testing.T) {
+func TestMissingModuleIsReportedAsDownloadError(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs the go command")
 	t.Setenv("GOMODCACHE", t.TempDir())
 	t.Setenv("GOPROXY", "off")
 	c := checker{lab: labs[0], dir: root, tmp: t.TempDir()}
-	if got := failure(t, c); !strings.Contains(got, "could not download") {
+	if got := mustFailScripts(t, c); !strings.Contains(got, "could not download") {
 		t.Errorf("without the network:\n%s", got)
 	}
 }
 
-func TestTheReadersWorkIsKeptAndFoundFromWithin(t *testing.T) {
+func TestRunInsideLabKeepsReadersFile(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs the go command")
 	clone := t.TempDir()
 	if err := copyModule(root, clone); err != nil {
@@ -150,7 +150,7 @@ func TestTheReadersWorkIsKeptAndFoundFromWithin(t *testing.T) {
 	}
 }
 
-func TestWrongArgumentsAreRefused(t *testing.T) {
+func TestInvalidArgumentsAreRejected(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for args, want := range map[string]string{
 		"election":     `did you mean "elections"?`,

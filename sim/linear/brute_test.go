@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// brute is the obvious way to judge the history of one key: try every order of
+// bruteForce is the obvious way to judge the history of one key: try every order of
 // every choice of the unknown operations, and do the operations one by one.
-func brute(ops []Op) bool {
-	return (&attempt{ops: ops, done: make([]bool, len(ops))}).goOn(register{})
+func bruteForce(ops []Op) bool {
+	return (&bruteSearch{ops: ops, done: make([]bool, len(ops))}).explore(register{})
 }
 
 // register is the value of the key and where it stands in the log.
@@ -20,12 +20,12 @@ type register struct {
 	last    uint64 // the highest index of a write so far
 }
 
-type attempt struct {
+type bruteSearch struct {
 	ops  []Op
 	done []bool
 }
 
-func (a *attempt) goOn(r register) bool {
+func (a *bruteSearch) explore(r register) bool {
 	finished := true
 	for i, op := range a.ops {
 		if a.done[i] {
@@ -37,7 +37,7 @@ func (a *attempt) goOn(r register) bool {
 		}
 		if next, ok := a.apply(r, op); ok {
 			a.done[i] = true
-			if a.goOn(next) {
+			if a.explore(next) {
 				return true
 			}
 			a.done[i] = false
@@ -47,7 +47,7 @@ func (a *attempt) goOn(r register) bool {
 }
 
 // mustWait: an operation that is not done yet returned before this one began.
-func (a *attempt) mustWait(op Op) bool {
+func (a *bruteSearch) mustWait(op Op) bool {
 	for i, other := range a.ops {
 		if !a.done[i] && !other.Unknown && other.Return < op.Call {
 			return true
@@ -57,7 +57,7 @@ func (a *attempt) mustWait(op Op) bool {
 }
 
 // indexOf is what the history tells of the index of a value, 0 if nothing.
-func (a *attempt) indexOf(value string) uint64 {
+func (a *bruteSearch) indexOf(value string) uint64 {
 	for _, op := range a.ops {
 		if (op.Kind == Put || op.Kind == CAS) && !op.Failed && op.Value == value && op.Index > 0 {
 			return op.Index
@@ -71,8 +71,8 @@ func (a *attempt) indexOf(value string) uint64 {
 	return 0
 }
 
-func (a *attempt) apply(r register, op Op) (register, bool) {
-	holds := op.held || op.Want == 0 && !r.present || op.Want > 0 && r.present && a.indexOf(r.value) == op.Want
+func (a *bruteSearch) apply(r register, op Op) (register, bool) {
+	holds := op.assumeMet || op.Want == 0 && !r.present || op.Want > 0 && r.present && a.indexOf(r.value) == op.Want
 	switch op.Kind {
 	case Get:
 		if op.Unknown {
@@ -103,18 +103,18 @@ func (a *attempt) apply(r register, op Op) (register, bool) {
 	return register{op.Kind != Delete, op.Value, max(r.last, index)}, true
 }
 
-// small makes up a history of up to n operations of one key, as a correct
+// smallHistory makes up a history of up to n operations of one key, as a correct
 // register would give it, and then, mostly, changes something in it.
-func small(r *rand.Rand, n int) []Op {
-	ops := lifelike(r, 1+r.IntN(n), 1+r.IntN(4), r.IntN(2) == 0, 0.3*r.Float64())
+func smallHistory(r *rand.Rand, n int) []Op {
+	ops := validHistory(r, 1+r.IntN(n), 1+r.IntN(4), r.IntN(2) == 0, 0.3*r.Float64())
 	for range r.IntN(5) {
-		spoil(r, ops)
+		mutate(r, ops)
 	}
 	return ops
 }
 
-// spoil changes what one operation tells.
-func spoil(r *rand.Rand, ops []Op) {
+// mutate changes what one operation tells.
+func mutate(r *rand.Rand, ops []Op) {
 	a, b := &ops[r.IntN(len(ops))], ops[r.IntN(len(ops))]
 	switch r.IntN(5) {
 	case 0:
@@ -136,10 +136,10 @@ func spoil(r *rand.Rand, ops []Op) {
 	}
 }
 
-// lifelike is what clients see of a correct register: each operation takes
+// validHistory is what clients see of a correct register: each operation takes
 // effect at a moment drawn between its call and its return. Without indexes,
 // clients are not told at which index a write was done.
-func lifelike(r *rand.Rand, n, clients int, indexes bool, unknown float64) []Op {
+func validHistory(r *rand.Rand, n, clients int, indexes bool, unknown float64) []Op {
 	free := make([]time.Duration, clients) // when each client is free again
 	at := make([]time.Duration, n)         // when each operation takes effect; -1: never
 	ops := make([]Op, n)
@@ -157,67 +157,67 @@ func lifelike(r *rand.Rand, n, clients int, indexes bool, unknown float64) []Op 
 		free[c] = op.Return + time.Duration(1+r.IntN(5))
 		ops[i] = op
 	}
-	takeEffect(r, ops, at, indexes)
+	execute(r, ops, at, indexes)
 	return ops
 }
 
-// takeEffect does the operations in the order of their moments.
-func takeEffect(r *rand.Rand, ops []Op, at []time.Duration, indexes bool) {
+// execute does the operations in the order of their moments.
+func execute(r *rand.Rand, ops []Op, at []time.Duration, indexes bool) {
 	order := make([]int, len(ops))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return int(at[a] - at[b]) })
 	var value string
-	var present, log uint64 // the key's index, 0 if it is absent; the log's last index
-	told := []uint64{0, 0}
+	var keyIndex, lastIndex uint64 // the key's index, 0 if it is absent; the log's last index
+	knownIndexes := []uint64{0, 0}
 	for _, i := range order {
 		op := &ops[i]
-		log++
+		lastIndex++
 		op.Value = string(rune('A'+i/26)) + string(rune('a'+i%26))
 		if op.Kind == CAS {
-			op.Want = told[r.IntN(len(told))]
+			op.Want = knownIndexes[r.IntN(len(knownIndexes))]
 			if r.IntN(2) == 0 {
-				op.Want = told[len(told)-1]
+				op.Want = knownIndexes[len(knownIndexes)-1]
 			}
-			op.Failed = op.Want != present
+			op.Failed = op.Want != keyIndex
 		}
 		switch {
 		case op.Kind == Get:
 			op.Value, op.Index = "", 0
-			if present > 0 {
-				op.Value, op.Index = value, present
+			if keyIndex > 0 {
+				op.Value, op.Index = value, keyIndex
 				if !op.Unknown {
-					told = append(told, present)
+					knownIndexes = append(knownIndexes, keyIndex)
 				}
 			}
 		case at[i] < 0 || op.Failed:
 		default:
-			value, present = op.Value, log
+			value, keyIndex = op.Value, lastIndex
 			if op.Kind == Delete {
-				present = 0
+				keyIndex = 0
 			}
 			if indexes && !op.Unknown {
-				op.Index = log
+				op.Index = lastIndex
 				if op.Kind != Delete {
-					told = append(told, log)
+					knownIndexes = append(knownIndexes, lastIndex)
 				}
 			}
 		}
 	}
 }
 
-// TestTheSearchAgreesWithTryingEveryOrder: the oracle of this package.
-func TestTheSearchAgreesWithTryingEveryOrder(t *testing.T) {
+// TestCheckAgreesWithBruteForce: the oracle of this package.
+func TestCheckAgreesWithBruteForce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	good, unknowns := 0, 0
 	const histories = 10_000
 	for n := range histories {
-		ops := byKey(small(r, 8))[0]
-		want := brute(ops)
+		ops := byKey(smallHistory(r, 8))[0]
+		want := bruteForce(ops)
 		if v := Check(ops); (v == nil) != want {
 			t.Fatalf("history %d: linearizable is %v, should be %v:\n%s", n, v == nil, want, draw(ops))
-		} else if v != nil && brute(v.Ops) {
+		} else if v != nil && bruteForce(v.Ops) {
 			t.Fatalf("history %d: the counterexample is none:\n%s\nof\n%s", n, draw(v.Ops), draw(ops))
 		}
 		if want {
@@ -233,26 +233,26 @@ func TestTheSearchAgreesWithTryingEveryOrder(t *testing.T) {
 	t.Logf("%d of %d are linearizable, %d have unknown operations", good, histories, unknowns)
 }
 
-// TestWhatIsLeftOutDoesNotMakeAContradiction: no part of a linearizable history
+// TestWithoutPreservesLinearizability: no part of a linearizable history
 // that shrink may look at is taken for a contradiction.
-func TestWhatIsLeftOutDoesNotMakeAContradiction(t *testing.T) {
+func TestWithoutPreservesLinearizability(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	tried := 0
 	for range 5000 {
-		ops := told(byKey(small(r, 8))[0])
-		if !brute(ops) {
+		ops := fillIndexes(byKey(smallHistory(r, 8))[0])
+		if !bruteForce(ops) {
 			continue
 		}
-		out := make([]bool, len(ops))
-		for i := range out {
-			out[i] = r.IntN(3) == 0
+		drop := make([]bool, len(ops))
+		for i := range drop {
+			drop[i] = r.IntN(3) == 0
 		}
-		marked := slices.Clone(out)
-		rest, ok := without(ops, out)
+		marked := slices.Clone(drop)
+		rest, ok := without(ops, drop)
 		if !ok {
 			continue
 		}
-		if tried++; !brute(rest) {
+		if tried++; !bruteForce(rest) {
 			t.Fatalf("without %v:\n%s\nis a contradiction, but not all:\n%s", marked, draw(rest), draw(ops))
 		}
 	}

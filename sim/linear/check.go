@@ -40,15 +40,15 @@ func byKey(history []Op) [][]Op {
 		count[op.Key]++
 	}
 	var parts [][]Op
-	number := map[string]int{}
+	partOf := map[string]int{}
 	for _, op := range history {
 		if op.Unknown {
 			op.Return, op.Index, op.Failed = never, 0, false
 		}
-		n, ok := number[op.Key]
+		n, ok := partOf[op.Key]
 		if !ok {
 			n = len(parts)
-			number[op.Key] = n
+			partOf[op.Key] = n
 			parts = append(parts, make([]Op, 0, count[op.Key]))
 		}
 		parts[n] = append(parts[n], op)

@@ -14,9 +14,9 @@ import (
 //	c2       |-------->   put k=2: unknown
 func draw(ops []Op) string {
 	columns := columnsOf(ops)
-	width, name := 0, 0
+	width, nameWidth := 0, 0
 	for _, op := range ops {
-		name = max(name, len(op.Client))
+		nameWidth = max(nameWidth, len(op.Client))
 	}
 	for _, c := range columns {
 		width = max(width, c+1)
@@ -34,7 +34,7 @@ func draw(ops []Op) string {
 		} else {
 			bar += strings.Repeat("-", max(0, columns[op.Return]-len(bar))) + "|"
 		}
-		fmt.Fprintf(&b, "%-*s  %-*s  %v\n", name, op.Client, width, bar, op)
+		fmt.Fprintf(&b, "%-*s  %-*s  %v\n", nameWidth, op.Client, width, bar, op)
 	}
 	return b.String()
 }
@@ -42,16 +42,16 @@ func draw(ops []Op) string {
 // columnsOf gives each moment at which an operation begins or ends a place.
 func columnsOf(ops []Op) map[time.Duration]int {
 	const step = 4
-	var moments []time.Duration
+	var times []time.Duration
 	for _, op := range ops {
-		moments = append(moments, op.Call)
+		times = append(times, op.Call)
 		if !op.Unknown {
-			moments = append(moments, op.Return)
+			times = append(times, op.Return)
 		}
 	}
-	slices.Sort(moments)
+	slices.Sort(times)
 	columns := map[time.Duration]int{}
-	for i, m := range slices.Compact(moments) {
+	for i, m := range slices.Compact(times) {
 		columns[m] = i * step
 	}
 	return columns

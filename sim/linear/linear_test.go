@@ -25,7 +25,7 @@ func Example() {
 // which one in twenty has no known outcome; the target is a second.
 func BenchmarkTenClients(b *testing.B) {
 	for _, indexes := range []bool{true, false} {
-		ops := lifelike(rand.New(rand.NewPCG(1, 1)), 10_000, 10, indexes, 0.05)
+		ops := validHistory(rand.New(rand.NewPCG(1, 1)), 10_000, 10, indexes, 0.05)
 		b.Run(fmt.Sprintf("indexes=%v", indexes), func(b *testing.B) {
 			for range b.N {
 				if v := Check(ops); v != nil {
@@ -34,17 +34,17 @@ func BenchmarkTenClients(b *testing.B) {
 			}
 			s := newSearch(resolve(ops))
 			s.run()
-			b.ReportMetric(float64(s.most), "configs")
+			b.ReportMetric(float64(s.maxConfigs), "configs")
 		})
 	}
 }
 
-// TestACounterexampleIsSmall: of two thousand operations, one of which is a read
+// TestCounterexampleIsSmall: of two thousand operations, one of which is a read
 // that came out wrong, a handful is shown.
-func TestACounterexampleIsSmall(t *testing.T) {
+func TestCounterexampleIsSmall(t *testing.T) {
 	for seed := range uint64(3) {
 		r := rand.New(rand.NewPCG(seed, 5))
-		ops := lifelike(r, 2000, 10, true, 0.05)
+		ops := validHistory(r, 2000, 10, true, 0.05)
 		reads := slices.DeleteFunc(slices.Clone(ops), func(op Op) bool { return op.Kind != Get || op.Unknown || op.Index == 0 })
 		old, late := reads[len(reads)/4], reads[len(reads)/2]
 		for i := range ops {
@@ -61,8 +61,8 @@ func TestACounterexampleIsSmall(t *testing.T) {
 	}
 }
 
-// TestKeysAreJudgedOneByOne: what happens on one key explains nothing on another.
-func TestKeysAreJudgedOneByOne(t *testing.T) {
+// TestKeysAreCheckedIndependently: what happens on one key explains nothing on another.
+func TestKeysAreCheckedIndependently(t *testing.T) {
 	v := Check([]Op{
 		{Client: "a", Kind: Put, Key: "x", Value: "1", Index: 1, Call: 0, Return: 1},
 		{Client: "b", Kind: Put, Key: "y", Value: "1", Index: 2, Call: 2, Return: 3},
@@ -74,8 +74,8 @@ func TestKeysAreJudgedOneByOne(t *testing.T) {
 	}
 }
 
-// TestAnUnknownWriteExplainsOneChangeOnly: it takes effect once.
-func TestAnUnknownWriteExplainsOneChangeOnly(t *testing.T) {
+// TestUnknownWriteTakesEffectAtMostOnce: it takes effect once.
+func TestUnknownWriteTakesEffectAtMostOnce(t *testing.T) {
 	ops := []Op{
 		{Client: "a", Kind: Delete, Key: "k", Call: 0, Unknown: true},
 		{Client: "b", Kind: Put, Key: "k", Value: "1", Call: 1, Return: 2},

@@ -37,9 +37,9 @@ type Op struct {
 	// Unknown: no answer came. Return, Index and Failed mean nothing.
 	Unknown bool
 
-	// held: CAS: its condition held, whatever the history tells of it. Such is a
+	// assumeMet: CAS: its condition held, whatever the history tells of it. Such is a
 	// part of a history in which it did.
-	held bool
+	assumeMet bool
 }
 
 // String tells what the operation was and what came of it.

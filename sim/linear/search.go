@@ -15,12 +15,12 @@ type search struct {
 	open    []int // the operations under way, by slot; -1: the slot is free
 	slot    []int // of each operation under way
 
-	spares      stock           // what was called so far
+	spares      spareCounts     // what was called so far
 	conditional map[uint64]bool // indexes that a spare compare-and-set named
-	most        int             // how many configurations there were at once
+	maxConfigs  int             // how many configurations there were at once
 
-	seen map[config]bool // by the extension under way
-	old  []config        // memory for the next
+	seen    map[config]bool // by the extension under way
+	scratch []config        // memory for the next
 }
 
 func newSearch(h history) *search {
@@ -66,22 +66,22 @@ func (s *search) run() (ok bool, at time.Duration) {
 	for _, e := range s.events() {
 		switch {
 		case e.phase == end:
-			s.ended(e.op)
+			s.onReturn(e.op)
 		case s.spare[e.op]:
-			s.spared(&s.ops[e.op])
+			s.addSpare(&s.ops[e.op])
 		default:
-			s.called(e.op)
+			s.onCall(e.op)
 		}
 		if len(s.configs) == 0 {
 			return false, e.at
 		}
-		s.most = max(s.most, len(s.configs))
+		s.maxConfigs = max(s.maxConfigs, len(s.configs))
 	}
 	return true, 0
 }
 
-// spared takes in the call of an operation that may or may not take effect.
-func (s *search) spared(op *Op) {
+// addSpare takes in the call of an operation that may or may not take effect.
+func (s *search) addSpare(op *Op) {
 	switch {
 	case op.Kind == Put:
 		s.spares.puts++
@@ -94,33 +94,33 @@ func (s *search) spared(op *Op) {
 	}
 }
 
-// called takes in the call of an operation that will return.
-func (s *search) called(i int) {
+// onCall takes in the call of an operation that will return.
+func (s *search) onCall(i int) {
 	slot := slices.Index(s.open, -1)
 	if slot < 0 {
 		slot = len(s.open)
 		s.open = append(s.open, -1)
 	}
 	s.open[slot], s.slot[i] = i, slot
-	if s.ops[i].changes() {
+	if s.ops[i].modifies() {
 		return
 	}
 	for n, c := range s.configs {
-		if _, ok := s.do(c, i); ok {
+		if _, ok := s.apply(c, i); ok {
 			s.configs[n].done = c.done.with(slot)
 		}
 	}
 }
 
-// ended takes in the return of an operation: it must be done now.
-func (s *search) ended(i int) {
-	x := extension{search: s, slot: s.slot[i], found: s.old[:0]}
+// onReturn takes in the return of an operation: it must be done now.
+func (s *search) onReturn(i int) {
+	x := extension{search: s, slot: s.slot[i], found: s.scratch[:0]}
 	clear(s.seen)
 	for _, c := range s.configs {
-		x.from(c)
+		x.explore(c)
 	}
 	s.open[x.slot] = -1
-	s.configs, s.old = best(x.found), s.configs
+	s.configs, s.scratch = pruneDominated(x.found), s.configs
 }
 
 // extension looks for the configurations in which the operation in a slot is
@@ -131,8 +131,8 @@ type extension struct {
 	found []config
 }
 
-// from tries all orders of the operations under way that begin at c.
-func (x *extension) from(c config) {
+// explore tries all orders of the operations under way that begin at c.
+func (x *extension) explore(c config) {
 	if c.done.has(x.slot) {
 		c.done = c.done.without(x.slot)
 		x.found = append(x.found, c)
@@ -146,57 +146,57 @@ func (x *extension) from(c config) {
 		if i < 0 || c.done.has(slot) {
 			continue
 		}
-		if after, ok := x.do(c, i); ok {
-			x.from(x.settle(after, slot))
+		if after, ok := x.apply(c, i); ok {
+			x.explore(x.markDone(after, slot))
 			continue
 		}
-		for _, excused := range x.excuses(c, i) {
-			if after, ok := x.do(excused, i); ok {
-				x.from(x.settle(after, slot))
+		for _, withSpare := range x.withSpares(c, i) {
+			if after, ok := x.apply(withSpare, i); ok {
+				x.explore(x.markDone(after, slot))
 			}
 		}
 	}
 }
 
-// settle notes that the operation in a slot is done, and with it all operations
+// markDone notes that the operation in a slot is done, and with it all operations
 // under way that come out as they did in this very state and leave it as it is:
 // whatever comes later may come after them.
-func (s *search) settle(c config, slot int) config {
+func (s *search) markDone(c config, slot int) config {
 	c.done = c.done.with(slot)
 	for other, i := range s.open {
-		if i < 0 || c.done.has(other) || s.ops[i].changes() {
+		if i < 0 || c.done.has(other) || s.ops[i].modifies() {
 			continue
 		}
-		if _, ok := s.do(c, i); ok {
+		if _, ok := s.apply(c, i); ok {
 			c.done = c.done.with(other)
 		}
 	}
 	return c
 }
 
-// best drops the configurations that can explain nothing that another cannot:
+// pruneDominated drops the configurations that can explain nothing that another cannot:
 // they are the same but that they took more of what was to spare, or have an
 // index behind them that the other need not have.
-func best(cs []config) []config {
+func pruneDominated(cs []config) []config {
 	slices.SortFunc(cs, func(a, b config) int {
 		return cmp.Or(cmp.Compare(a.done, b.done), cmp.Compare(a.version, b.version), cmp.Compare(a.floor, b.floor),
 			cmp.Compare(a.used.puts, b.used.puts), cmp.Compare(a.used.deletes, b.used.deletes), cmp.Compare(a.used.creates, b.used.creates))
 	})
 	kept := cs[:0]
-	alike := 0 // where those begin that did the same
+	groupStart := 0 // where those begin that did the same
 	for _, c := range cs {
-		if len(kept) > 0 && (kept[alike].done != c.done || kept[alike].version != c.version) {
-			alike = len(kept)
+		if len(kept) > 0 && (kept[groupStart].done != c.done || kept[groupStart].version != c.version) {
+			groupStart = len(kept)
 		}
-		if !slices.ContainsFunc(kept[alike:], c.worseThan) {
+		if !slices.ContainsFunc(kept[groupStart:], c.dominatedBy) {
 			kept = append(kept, c)
 		}
 	}
 	return kept
 }
 
-// worseThan compares two configurations that did the same with the same result.
-func (c config) worseThan(d config) bool {
+// dominatedBy compares two configurations that did the same with the same result.
+func (c config) dominatedBy(d config) bool {
 	return c.floor >= d.floor && c.used.puts >= d.used.puts && c.used.deletes >= d.used.deletes && c.used.creates >= d.used.creates
 }
 

@@ -15,31 +15,31 @@ import (
 // linearizable if the whole had been; see without.
 func shrink(ops []Op) []Op {
 	_, at := newSearch(resolve(ops)).run()
-	soon := slices.DeleteFunc(slices.Clone(ops), func(op Op) bool { return op.Call > at })
-	if !linearizable(soon) {
-		ops = soon
+	prefix := slices.DeleteFunc(slices.Clone(ops), func(op Op) bool { return op.Call > at })
+	if !linearizable(prefix) {
+		ops = prefix
 	}
-	ops = told(ops)
-	ops = leaveOut(ops, func(op Op) bool { return !op.changes() })
-	return leaveOut(ops, func(Op) bool { return true })
+	ops = fillIndexes(ops)
+	ops = minimize(ops, func(op Op) bool { return !op.modifies() })
+	return minimize(ops, func(Op) bool { return true })
 }
 
-// told returns the operations that tell something, each write with its index if
+// fillIndexes returns the operations that tell something, each write with its index if
 // that is known, so that the reads that told it can be left out.
-func told(ops []Op) []Op {
+func fillIndexes(ops []Op) []Op {
 	ops = slices.DeleteFunc(slices.Clone(ops), func(op Op) bool { return op.Kind == Get && op.Unknown })
 	for i, index := range resolve(ops).index {
-		if ops[i].changes() {
+		if ops[i].modifies() {
 			ops[i].Index = index
 		}
 	}
 	return ops
 }
 
-// leaveOut leaves out operations of which one thing is true.
-func leaveOut(ops []Op, which func(Op) bool) []Op {
+// minimize leaves out operations of which one thing is true.
+func minimize(ops []Op, eligible func(Op) bool) []Op {
 	for size := len(ops); size > 0; {
-		smaller := pass(ops, size, which)
+		smaller := removeRuns(ops, size, eligible)
 		if size > 1 || len(smaller) == len(ops) {
 			size /= 2
 		}
@@ -48,21 +48,21 @@ func leaveOut(ops []Op, which func(Op) bool) []Op {
 	return ops
 }
 
-// pass tries to leave out each run of so many operations.
-func pass(ops []Op, size int, which func(Op) bool) []Op {
+// removeRuns tries to leave out each run of so many operations.
+func removeRuns(ops []Op, size int, eligible func(Op) bool) []Op {
 	for at := 0; at < len(ops); {
-		out := make([]bool, len(ops))
+		drop := make([]bool, len(ops))
 		n, next := 0, at
 		for ; next < len(ops) && n < size; next++ {
-			if which(ops[next]) {
-				out[next] = true
+			if eligible(ops[next]) {
+				drop[next] = true
 				n++
 			}
 		}
 		if n == 0 {
 			break
 		}
-		rest, ok := without(ops, out)
+		rest, ok := without(ops, drop)
 		if ok && !linearizable(rest) {
 			ops = rest
 		} else {
@@ -75,11 +75,11 @@ func pass(ops []Op, size int, which func(Op) bool) []Op {
 // without leaves out the operations that are marked, and with a write the reads
 // that saw it; of a compare-and-set that saw it, only the condition. It reports
 // false if what is left may be a contradiction for this reason alone.
-func without(ops []Op, out []bool) (rest []Op, ok bool) {
+func without(ops []Op, drop []bool) (rest []Op, ok bool) {
 	h := resolve(ops)
 	values, indexes := map[string]bool{}, map[uint64]bool{} // of what is left out; index 0: a deletion is
 	for i, op := range ops {
-		if out[i] && op.changes() {
+		if drop[i] && op.modifies() {
 			values[op.Value] = op.Kind != Delete
 			if op.Kind == Delete {
 				indexes[0] = true
@@ -89,19 +89,19 @@ func without(ops []Op, out []bool) (rest []Op, ok bool) {
 		}
 	}
 	for i, op := range ops {
-		named := op.Kind == CAS && indexes[op.Want]
-		if op.Kind == Get && op.Index > 0 && values[op.Value] || named && op.Failed && op.Want > 0 {
-			out[i] = true
+		wantsRemoved := op.Kind == CAS && indexes[op.Want]
+		if op.Kind == Get && op.Index > 0 && values[op.Value] || wantsRemoved && op.Failed && op.Want > 0 {
+			drop[i] = true
 		}
-		if !out[i] {
-			op.held = op.held || named && !op.Failed && !h.spare[i]
+		if !drop[i] {
+			op.assumeMet = op.assumeMet || wantsRemoved && !op.Failed && !h.spare[i]
 			rest = append(rest, op)
 		}
 	}
 	for _, r := range rest {
-		from, to, why := h.mayNeed(r)
+		from, to, needed := h.mayNeed(r)
 		for i, w := range ops {
-			if out[i] && w.changes() && (why == anyWrite || why == w.Kind) && w.Return >= from && w.Call <= to {
+			if drop[i] && w.modifies() && (needed == anyWrite || needed == w.Kind) && w.Return >= from && w.Call <= to {
 				return nil, false
 			}
 		}

@@ -9,44 +9,44 @@ const (
 // config is a configuration: what was done, and what it led to. Two that are
 // equal go on alike.
 type config struct {
-	done    bits   // which of the operations under way are done
-	version int    // the write that made the present value, or absent or hidden
-	floor   uint64 // the highest index of a write so far
-	used    stock  // of what was to spare
+	done    bits        // which of the operations under way are done
+	version int         // the write that made the present value, or absent or hidden
+	floor   uint64      // the highest index of a write so far
+	used    spareCounts // of what was to spare
 }
 
-// stock counts unknown operations that nobody saw, by what they can explain.
+// spareCounts counts unknown operations that nobody saw, by what they can explain.
 // Of those that do the same, it matters only how many there are.
-type stock struct {
+type spareCounts struct {
 	puts    int
 	deletes int
 	creates int // compare-and-set if absent
 }
 
-// at reports whether the key's index is want; 0 stands for absent.
-func (s *search) at(c config, want uint64) bool {
+// hasIndex reports whether the key's index is want; 0 stands for absent.
+func (s *search) hasIndex(c config, want uint64) bool {
 	if want == 0 {
 		return c.version == absent
 	}
 	return c.version >= 0 && s.index[c.version] == want
 }
 
-// do carries out operation i. It reports false if the operation cannot be the
+// apply carries out operation i. It reports false if the operation cannot be the
 // next one, in this state, to come out as it did.
-func (s *search) do(c config, i int) (config, bool) {
+func (s *search) apply(c config, i int) (config, bool) {
 	op := &s.ops[i]
 	switch op.Kind {
 	case Get:
 		if op.Index == 0 {
 			return c, c.version == absent
 		}
-		return c, s.at(c, op.Index) && s.ops[c.version].Value == op.Value
+		return c, s.hasIndex(c, op.Index) && s.ops[c.version].Value == op.Value
 	case CAS:
-		if op.held {
+		if op.assumeMet {
 			break
 		}
-		if op.Failed || !s.at(c, op.Want) {
-			return c, op.Failed && !s.at(c, op.Want)
+		if op.Failed || !s.hasIndex(c, op.Want) {
+			return c, op.Failed && !s.hasIndex(c, op.Want)
 		}
 	}
 	c.version = i
@@ -73,43 +73,43 @@ func (s *search) overtakes(c config, index uint64) bool {
 	return false
 }
 
-// changes reports whether an operation leaves another state behind.
-func (o *Op) changes() bool { return o.Kind != Get && !o.Failed }
+// modifies reports whether an operation leaves another state behind.
+func (o *Op) modifies() bool { return o.Kind != Get && !o.Failed }
 
-// excuses returns the configurations in which operation i could be done, had
+// withSpares returns the configurations in which operation i could be done, had
 // one of the unknown operations taken effect just before it.
-func (s *search) excuses(c config, i int) []config {
+func (s *search) withSpares(c config, i int) []config {
 	op := &s.ops[i]
-	var to []config
+	var configs []config
 	switch {
-	case op.Kind == Get && op.Index == 0, op.Kind == CAS && !op.Failed && op.Want == 0 && !op.held:
+	case op.Kind == Get && op.Index == 0, op.Kind == CAS && !op.Failed && op.Want == 0 && !op.assumeMet:
 		if c.version != absent {
-			to = s.remove(to, c)
+			configs = s.appendDelete(configs, c)
 		}
-	case op.Kind == CAS && op.Failed && s.at(c, op.Want):
-		to = s.overwrite(to, c)
+	case op.Kind == CAS && op.Failed && s.hasIndex(c, op.Want):
+		configs = s.appendOverwrite(configs, c)
 		if c.version != absent {
-			to = s.remove(to, c)
+			configs = s.appendDelete(configs, c)
 		}
 	}
-	return to
+	return configs
 }
 
-// remove adds the configuration after an unknown deletion, if there is one left.
-func (s *search) remove(to []config, c config) []config {
+// appendDelete adds the configuration after an unknown deletion, if there is one left.
+func (s *search) appendDelete(configs []config, c config) []config {
 	if c.used.deletes == s.spares.deletes {
-		return to
+		return configs
 	}
 	c.used.deletes++
 	c.version = absent
-	return append(to, c)
+	return append(configs, c)
 }
 
-// overwrite adds the configuration after an unknown write, if there is one
+// appendOverwrite adds the configuration after an unknown write, if there is one
 // left. One with a condition that holds is taken first, for it may never hold
 // again. (An index never comes back; so one that names an index need not be
 // counted.)
-func (s *search) overwrite(to []config, c config) []config {
+func (s *search) appendOverwrite(configs []config, c config) []config {
 	switch {
 	case c.version >= 0 && s.conditional[s.index[c.version]]:
 	case c.version == absent && c.used.creates < s.spares.creates:
@@ -117,8 +117,8 @@ func (s *search) overwrite(to []config, c config) []config {
 	case c.used.puts < s.spares.puts:
 		c.used.puts++
 	default:
-		return to
+		return configs
 	}
 	c.version = hidden
-	return append(to, c)
+	return append(configs, c)
 }

@@ -9,16 +9,16 @@ import (
 	"praetor/catalog"
 )
 
-// changeCatalog runs a command on the catalog.
-func (s *State) changeCatalog(c catalog.Command) Status {
-	defer s.endUnsupported()
+// applyCatalog runs a command on the catalog.
+func (s *State) applyCatalog(c catalog.Command) Status {
+	defer s.invalidateUnhealthy()
 	switch c.Op {
 	case catalog.OpRegister:
 		return s.register(c.Registration.Normalize())
 	case catalog.OpDeregister:
 		s.deregister(c.Deregistration)
 	case catalog.OpLocate:
-		return s.locate(c.Coordinates)
+		return s.setCoordinates(c.Coordinates)
 	case catalog.OpCreateQuery, catalog.OpUpdateQuery:
 		return s.setQuery(c.Op, *c.Query)
 	case catalog.OpDeleteQuery:
@@ -36,7 +36,7 @@ func (s *State) register(r catalog.Registration) Status {
 	if r.Validate() != nil || slices.ContainsFunc(r.Checks, lacksService) {
 		return Refused
 	}
-	if keeps := r.SkipNodeUpdate && s.nodes[node] != nil; !keeps && !s.putNode(r.Node) {
+	if keepNode := r.SkipNodeUpdate && s.nodes[node] != nil; !keepNode && !s.putNode(r.Node) {
 		return Refused
 	}
 	if r.Service != nil {
@@ -57,20 +57,20 @@ func (s *State) register(r catalog.Registration) Status {
 // putNode applies the rules for the names and IDs of nodes, and reports whether they
 // allow n.
 func (s *State) putNode(n catalog.Node) bool {
-	named := cmp.Or(s.nodes[fold(n.Node)], &catalog.Node{Node: n.Node})
-	n.Node, n.ID, n.CreateIndex, n.ModifyIndex = named.Node, cmp.Or(n.ID, named.ID), named.CreateIndex, named.ModifyIndex
-	holder := s.nodeWithID(n.ID)
-	renamed := holder != nil && holder != named
+	sameName := cmp.Or(s.nodes[fold(n.Node)], &catalog.Node{Node: n.Node})
+	n.Node, n.ID, n.CreateIndex, n.ModifyIndex = sameName.Node, cmp.Or(n.ID, sameName.ID), sameName.CreateIndex, sameName.ModifyIndex
+	sameID := s.nodeWithID(n.ID)
+	renamed := sameID != nil && sameID != sameName
 	switch {
 	case n.Address == "":
 		return false
-	case fold(named.ID) != fold(n.ID) && (named.ID != "" || renamed) && s.alive(named):
+	case fold(sameName.ID) != fold(n.ID) && (sameName.ID != "" || renamed) && s.alive(sameName):
 		return false // the name is taken
-	case renamed && s.alive(holder) && holder.Address != n.Address:
+	case renamed && s.alive(sameID) && sameID.Address != n.Address:
 		return false // it is a copy of a living machine
 	case renamed:
-		n.CreateIndex = holder.CreateIndex
-		s.deregister(catalog.Deregistration{Node: holder.Node})
+		n.CreateIndex = sameID.CreateIndex
+		s.deregister(catalog.Deregistration{Node: sameID.Node})
 	}
 	put(s, s.nodes, fold(n.Node), &n, &n.CreateIndex, &n.ModifyIndex)
 	return true
@@ -92,8 +92,8 @@ func (s *State) alive(n *catalog.Node) bool {
 
 func (s *State) putCheck(node string, c catalog.Check) {
 	key := refTo(node, c.CheckID)
-	old, of := cmp.Or(s.checks[key], &catalog.Check{}), cmp.Or(s.services[refTo(node, c.ServiceID)], &catalog.Service{})
-	c.Node, c.ServiceName, c.ServiceTags = s.nodes[node].Node, of.Service, of.Tags
+	old, service := cmp.Or(s.checks[key], &catalog.Check{}), cmp.Or(s.services[refTo(node, c.ServiceID)], &catalog.Service{})
+	c.Node, c.ServiceName, c.ServiceTags = s.nodes[node].Node, service.Service, service.Tags
 	c.CreateIndex, c.ModifyIndex = old.CreateIndex, old.ModifyIndex
 	put(s, s.checks, key, &c, &c.CreateIndex, &c.ModifyIndex)
 }
@@ -122,7 +122,7 @@ func (s *State) deregister(d catalog.Deregistration) {
 	}
 }
 
-func (s *State) locate(list []catalog.Coordinate) Status {
+func (s *State) setCoordinates(list []catalog.Coordinate) Status {
 	status := Refused
 	for _, c := range list {
 		if n := s.nodes[fold(c.Node)]; n != nil {
@@ -171,8 +171,8 @@ func (s *State) setQuery(op catalog.Op, q catalog.Query) Status {
 }
 
 // resolve returns the query that an ID or a name stands for, filled in, or nil.
-func (s *State) resolve(asked string) *catalog.Query {
-	if q := s.queries[fold(asked)]; q != nil {
+func (s *State) resolve(idOrName string) *catalog.Query {
+	if q := s.queries[fold(idOrName)]; q != nil {
 		if q.Template.Type != "" {
 			return nil
 		}
@@ -181,9 +181,9 @@ func (s *State) resolve(asked string) *catalog.Query {
 	var best *catalog.Query
 	for _, q := range where(s.queries, nil) {
 		switch template := q.Template.Type != ""; {
-		case !template && fold(q.Name) == fold(asked):
+		case !template && fold(q.Name) == fold(idOrName):
 			return q
-		case template && strings.HasPrefix(fold(asked), fold(q.Name)) && (best == nil || len(q.Name) > len(best.Name)):
+		case template && strings.HasPrefix(fold(idOrName), fold(q.Name)) && (best == nil || len(q.Name) > len(best.Name)):
 			best = q
 		}
 	}
@@ -192,14 +192,14 @@ func (s *State) resolve(asked string) *catalog.Query {
 	}
 	group := ""
 	if best.Template.Regexp == afterHyphen {
-		_, group, _ = strings.Cut(asked, "-")
+		_, group, _ = strings.Cut(idOrName, "-")
 	}
-	fill := strings.NewReplacer("${name.full}", asked, "${name.prefix}", best.Name, "${name.suffix}", asked[len(best.Name):], "${match(1)}", group).Replace
+	expand := strings.NewReplacer("${name.full}", idOrName, "${name.prefix}", best.Name, "${name.suffix}", idOrName[len(best.Name):], "${match(1)}", group).Replace
 	q := *best
-	q.Service.Service, q.Service.Tags = fill(q.Service.Service), nil
+	q.Service.Service, q.Service.Tags = expand(q.Service.Service), nil
 	for _, tag := range best.Service.Tags {
-		if fill(tag) != "" || !q.Template.RemoveEmptyTags {
-			q.Service.Tags = append(q.Service.Tags, fill(tag))
+		if expand(tag) != "" || !q.Template.RemoveEmptyTags {
+			q.Service.Tags = append(q.Service.Tags, expand(tag))
 		}
 	}
 	return &q
@@ -208,8 +208,8 @@ func (s *State) resolve(asked string) *catalog.Query {
 // afterHyphen is the only regular expression of a template that the model knows.
 const afterHyphen = "-(.*)"
 
-// selected returns the instances that a query selects.
-func (s *State) selected(q catalog.ServiceQuery) []catalog.Instance {
+// selectInstances returns the instances that a query selects.
+func (s *State) selectInstances(q catalog.ServiceQuery) []catalog.Instance {
 	return filter(s.instances(q.Service), func(i catalog.Instance) bool {
 		fails := func(c *catalog.Check) bool {
 			return (c.Status == catalog.Critical || c.Status == catalog.Warning && q.OnlyPassing) && !slices.Contains(q.IgnoreCheckIDs, c.CheckID)
@@ -217,13 +217,13 @@ func (s *State) selected(q catalog.ServiceQuery) []catalog.Instance {
 		has := func(tag string) bool {
 			return slices.ContainsFunc(i.Service.Tags, func(t string) bool { return fold(t) == fold(tag) })
 		}
-		misses := func(tag string) bool {
-			if unwanted, not := strings.CutPrefix(tag, "!"); not {
+		violatesTag := func(tag string) bool {
+			if unwanted, negated := strings.CutPrefix(tag, "!"); negated {
 				return has(unwanted)
 			}
 			return !has(tag)
 		}
-		return !slices.ContainsFunc(i.Checks, fails) && !slices.ContainsFunc(q.Tags, misses) &&
+		return !slices.ContainsFunc(i.Checks, fails) && !slices.ContainsFunc(q.Tags, violatesTag) &&
 			hasPairs(i.Node.Meta, q.NodeMeta) && hasPairs(i.Service.Meta, q.ServiceMeta)
 	})
 }

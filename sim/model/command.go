@@ -61,24 +61,24 @@ func (c Command) String() string {
 	case c.KV != nil:
 		fields := *c.KV
 		fields.Op = 0
-		return keyOps[c.KV.Op] + " " + text(fields)
+		return keyOps[c.KV.Op] + " " + formatValue(fields)
 	case c.Catalog != nil:
 		fields := *c.Catalog
 		fields.Op = 0
-		return catalogOps[c.Catalog.Op] + " " + text(fields)
+		return catalogOps[c.Catalog.Op] + " " + formatValue(fields)
 	}
 	var ops []string
 	for _, op := range c.Txn {
 		verb := op.Verb
 		op.Verb = 0
-		ops = append(ops, verb.String()+" "+text(op))
+		ops = append(ops, verb.String()+" "+formatValue(op))
 	}
 	return "txn: " + strings.Join(ops, "; ")
 }
 
-// text shows a value without its empty fields. So nil and empty look alike, as
+// formatValue shows a value without its empty fields. So nil and empty look alike, as
 // they do to a client.
-func text(v any) string {
+func formatValue(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err.Error()
@@ -121,9 +121,9 @@ func enclose(open string, parts []string, end string) string {
 }
 
 // Restore returns the commands that restore a backup, in parts of that size.
-func Restore(id uint64, backup []byte, part int) (commands [][]byte) {
-	for at := 0; at < len(backup); at += part {
-		commands = append(commands, state.BackupPartCommand(id, uint64(at), backup[at:min(at+part, len(backup))]))
+func Restore(id uint64, backup []byte, chunkSize int) (commands [][]byte) {
+	for offset := 0; offset < len(backup); offset += chunkSize {
+		commands = append(commands, state.BackupChunkCommand(id, uint64(offset), backup[offset:min(offset+chunkSize, len(backup))]))
 	}
-	return append(commands, state.WholeBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)), state.MergeBackupCommand(id, state.Target{}))
+	return append(commands, state.CompleteBackupCommand(id, uint64(len(backup)), sha256.Sum256(backup)), state.MergeBackupCommand(id, state.Target{}))
 }

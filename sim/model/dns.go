@@ -17,45 +17,45 @@ import (
 
 // dnsQuestions ask the real DNS handler. An answer is its code and its sorted records.
 func dnsQuestions() []Question {
-	q := &questions{store: Catalog}
-	ask := func(kind uint16, suffix string) func(view, string, waiter) ([]string, uint64) {
+	q := &readList{store: Catalog}
+	query := func(kind uint16, suffix string) func(view, string, waiter) ([]string, uint64) {
 		return func(v view, name string, _ waiter) ([]string, uint64) { return dig(v.Catalog, name+suffix, kind), 0 }
 	}
 	services := []string{"api", "Blue.API", "cache"}
 	for _, kind := range []uint16{wire.TypeA, wire.TypeAAAA, wire.TypeSRV} {
-		what := "DNS, " + wire.TypeToString[kind]
-		add(q, what+" of the service", Never, services, ask(kind, ".service.consul."), func(s *State, name string) []string {
+		label := "DNS, " + wire.TypeToString[kind]
+		add(q, label+" of the service", Never, services, query(kind, ".service.consul."), func(s *State, name string) []string {
 			wanted := catalog.ServiceQuery{Service: name}
 			if tag, service, ok := strings.Cut(name, "."); ok {
 				wanted = catalog.ServiceQuery{Service: service, Tags: []string{tag}}
 			}
-			return records(kind, s.selected(wanted))
+			return records(kind, s.selectInstances(wanted))
 		})
-		add(q, what+" of the node", Never, nodeNames[:1], ask(kind, ".node.consul."), func(s *State, name string) []string {
+		add(q, label+" of the node", Never, nodeNames[:1], query(kind, ".node.consul."), func(s *State, name string) []string {
 			if n := s.nodes[fold(name)]; n != nil {
-				return reply(addressRecords(kind, n.Address))
+				return noError(addressRecords(kind, n.Address))
 			}
-			return noName
+			return nxdomain
 		})
 	}
-	add(q, "DNS, SRV of", Never, []string{"_api._tcp.service", "_api._blue.service.dc1", "api.service.dc1"}, ask(wire.TypeSRV, ".consul."), func(s *State, name string) []string {
+	add(q, "DNS, SRV of", Never, []string{"_api._tcp.service", "_api._blue.service.dc1", "api.service.dc1"}, query(wire.TypeSRV, ".consul."), func(s *State, name string) []string {
 		wanted := catalog.ServiceQuery{Service: "api"}
 		if strings.Contains(name, "blue") {
 			wanted.Tags = []string{"blue"}
 		}
-		return records(wire.TypeSRV, s.selected(wanted))
+		return records(wire.TypeSRV, s.selectInstances(wanted))
 	})
-	add(q, "DNS, TXT of the node", Never, nodeNames[:1], ask(wire.TypeTXT, ".node.dc1.consul."), func(s *State, name string) []string {
+	add(q, "DNS, TXT of the node", Never, nodeNames[:1], query(wire.TypeTXT, ".node.dc1.consul."), func(s *State, name string) []string {
 		if n := s.nodes[fold(name)]; n != nil {
-			return reply(each(sortedKeys(n.Meta), func(key string) string { return fmt.Sprintf("%q", key+"="+n.Meta[key]) }))
+			return noError(mapSlice(sortedKeys(n.Meta), func(key string) string { return fmt.Sprintf("%q", key+"="+n.Meta[key]) }))
 		}
-		return noName
+		return nxdomain
 	})
-	add(q, "DNS, SRV of the query", Never, []string{"geo", "geo-api"}, ask(wire.TypeSRV, ".query.consul."), func(s *State, name string) []string {
+	add(q, "DNS, SRV of the query", Never, []string{"geo", "geo-api"}, query(wire.TypeSRV, ".query.consul."), func(s *State, name string) []string {
 		if found := s.resolve(name); found != nil {
-			return records(wire.TypeSRV, s.selected(found.Service))
+			return records(wire.TypeSRV, s.selectInstances(found.Service))
 		}
-		return noName
+		return nxdomain
 	})
 	add(q, "DNS, PTR of", Never, addresses,
 		func(v view, ip string, _ waiter) ([]string, uint64) {
@@ -63,34 +63,34 @@ func dnsQuestions() []Question {
 			return dig(v.Catalog, name, wire.TypePTR), 0
 		},
 		func(s *State, ip string) []string {
-			names := each(s.nodesAt(ip), func(n *catalog.Node) string { return n.Node + ".node.dc1.consul." })
+			names := mapSlice(s.nodesAt(ip), func(n *catalog.Node) string { return n.Node + ".node.dc1.consul." })
 			if len(names) == 0 {
-				names = each(s.servicesAt(ip), func(name string) string { return name + ".service.dc1.consul." })
+				names = mapSlice(s.servicesAt(ip), func(name string) string { return name + ".service.dc1.consul." })
 			}
 			if len(names) == 0 {
-				return noName
+				return nxdomain
 			}
-			return reply(names)
+			return noError(names)
 		})
 	return q.all
 }
 
-var noName = []string{"NXDOMAIN"}
+var nxdomain = []string{"NXDOMAIN"}
 
-func reply(records []string) []string {
-	return append([]string{"NOERROR"}, set(each(records, fold))...)
+func noError(records []string) []string {
+	return append([]string{"NOERROR"}, sortedSet(mapSlice(records, fold))...)
 }
 
 // records returns the answer about healthy instances.
 func records(kind uint16, instances []catalog.Instance) []string {
 	if len(instances) == 0 {
-		return noName
+		return nxdomain
 	}
 	var found []string
 	for _, i := range instances {
 		ip, weight := cmp.Or(i.Service.Address, i.Node.Address), i.Service.Weights.Passing
-		has := each(i.Checks, func(c *catalog.Check) string { return c.Status })
-		if slices.Contains(has, catalog.Warning) && !slices.Contains(has, catalog.Critical) { // a query may ignore a check
+		checkStatuses := mapSlice(i.Checks, func(c *catalog.Check) string { return c.Status })
+		if slices.Contains(checkStatuses, catalog.Warning) && !slices.Contains(checkStatuses, catalog.Critical) { // a query may ignore a check
 			weight = i.Service.Weights.Warning
 		}
 		if kind == wire.TypeSRV {
@@ -98,7 +98,7 @@ func records(kind uint16, instances []catalog.Instance) []string {
 		}
 		found = append(found, addressRecords(kind, ip)...)
 	}
-	return reply(found)
+	return noError(found)
 }
 
 func addressRecords(kind uint16, ip string) []string {
@@ -117,15 +117,15 @@ func dig(c *catalog.State, name string, kind uint16) []string {
 	q := &wire.Msg{Question: []wire.Question{{Name: name, Qtype: kind, Qclass: wire.ClassINET}}}
 	m := h.Reply(context.Background(), shuffler(), q, dns.TCP)
 	data := func(rr wire.RR) string { return strings.TrimPrefix(rr.String(), rr.Header().String()) }
-	found := each(m.Answer, func(rr wire.RR) string {
+	found := mapSlice(m.Answer, func(rr wire.RR) string {
 		srv, ok := rr.(*wire.SRV)
 		if !ok {
 			return data(rr)
 		}
 		glue := filter(m.Extra, func(rr wire.RR) bool { return rr.Header().Name == srv.Target && rr.Header().Rrtype != wire.TypeTXT })
-		return fmt.Sprintf("%s port %d weight %d", strings.Join(each(glue, data), ","), srv.Port, srv.Weight)
+		return fmt.Sprintf("%s port %d weight %d", strings.Join(mapSlice(glue, data), ","), srv.Port, srv.Weight)
 	})
-	return append([]string{wire.RcodeToString[m.Rcode]}, reply(found)[1:]...)
+	return append([]string{wire.RcodeToString[m.Rcode]}, noError(found)[1:]...)
 }
 
 // source is a dns.Source of one catalog.
@@ -143,12 +143,12 @@ func (s source) ByAddress(_ context.Context, _ string, ip netip.Addr) (dns.Holde
 	return dns.Holders{Nodes: first(s.NodesByAddress(ip, nil)), Services: s.ServicesByAddress(ip)}, nil
 }
 
-func (s source) Query(_ context.Context, rng *rand.Rand, _, name string, who catalog.Asker) (*dns.QueryAnswer, error) {
+func (s source) Query(_ context.Context, rng *rand.Rand, _, name string, asker catalog.Asker) (*dns.QueryAnswer, error) {
 	q, _, err := s.Resolve(name, nil)
 	if err != nil {
 		return nil, nil // there is no such query
 	}
-	return &dns.QueryAnswer{Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, who, catalog.Elsewhere{}, rng)}, nil
+	return &dns.QueryAnswer{Service: q.Service.Service, DNS: q.DNS, Execution: s.Execute(q, asker, catalog.Elsewhere{}, rng)}, nil
 }
 
 func (source) Datacenters(context.Context) ([]string, error) { return []string{"dc1"}, nil }

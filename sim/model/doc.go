@@ -20,5 +20,5 @@
 //	questions.go  what can be asked; dns.go asks over DNS
 //	watch.go      what a blocking query may expect
 //	replay.go     the real state and the model, side by side
-//	draw.go       random commands of every kind
+//	generate.go       random commands of every kind
 package model

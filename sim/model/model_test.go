@@ -52,8 +52,8 @@ func (r *run) save(write func(*bytes.Buffer) error) []byte {
 	return b.Bytes()
 }
 
-func TestTheStoresAgreeWithTheModel(t *testing.T) {
-	ends := map[Status]int{}
+func TestStoresMatchModel(t *testing.T) {
+	outcomes := map[Status]int{}
 	seeds := testdepth.Pick(1, 4, 20)
 	for seed := range uint64(seeds) {
 		r := newRun(t, seed)
@@ -61,7 +61,7 @@ func TestTheStoresAgreeWithTheModel(t *testing.T) {
 		for n := 1; n <= 600; n++ {
 			c := Draw(r.rng, r.view)
 			r.must(Lost(c))
-			ends[OutcomeOf(r.apply(c.Encode())).Status]++
+			outcomes[OutcomeOf(r.apply(c.Encode())).Status]++
 			switch n % 100 {
 			case 0:
 				loaded, err := state.LoadView(bytes.NewReader(r.save(func(b *bytes.Buffer) error { return state.SaveView(b, r.view) })))
@@ -80,32 +80,32 @@ func TestTheStoresAgreeWithTheModel(t *testing.T) {
 			}
 		}
 	}
-	if ends[Done] < 300*seeds || ends[Unmet] < 30*seeds || ends[Refused] < 30*seeds {
-		t.Errorf("the commands end as %v, which leaves one side untested", ends)
+	if outcomes[Done] < 300*seeds || outcomes[Unmet] < 30*seeds || outcomes[Refused] < 30*seeds {
+		t.Errorf("the commands end as %v, which leaves one side untested", outcomes)
 	}
 }
 
-func TestBatchesChangeNoResultAndNoAnswer(t *testing.T) {
+func TestBatchingDoesNotChangeResults(t *testing.T) {
 	for seed := range testdepth.Pick[uint64](1, 3, 10) {
 		r := newRun(t, seed)
 		for range 400 {
 			r.apply(Draw(r.rng, r.view).Encode())
 		}
 		m := state.NewMachine()
-		for at := 0; at < len(r.log); {
-			batch := r.log[at:min(at+1+r.rng.IntN(8), len(r.log))]
+		for start := 0; start < len(r.log); {
+			batch := r.log[start:min(start+1+r.rng.IntN(8), len(r.log))]
 			results, _, err := m.Apply(batch)
-			if want := r.results[at : at+len(batch)]; err != nil || !same(results, want) {
-				t.Fatalf("seed %d, from index %d on: got %+v, %v; want %+v", seed, at+1, results, err, want)
+			if want := r.results[start : start+len(batch)]; err != nil || !same(results, want) {
+				t.Fatalf("seed %d, from index %d on: got %+v, %v; want %+v", seed, start+1, results, err, want)
 			}
-			at += len(batch)
+			start += len(batch)
 		}
 		r.must(Compare(m.View, r.view))
 	}
 }
 
 // Each case lets the real state do something else than the log says.
-func TestEachKindOfProblemIsFound(t *testing.T) {
+func TestReplayDetectsEachProblemKind(t *testing.T) {
 	set := func(value string) []byte { return state.KVCommand(kv.Command{Key: "u/a", Value: []byte(value)}) }
 	node := state.RegisterCommand(catalog.Registration{Node: catalog.Node{Node: "x1", Address: addresses[0]}})
 	for _, c := range []struct {
@@ -124,8 +124,8 @@ func TestEachKindOfProblemIsFound(t *testing.T) {
 			wake()
 		}
 		p := r.Step(c.logged, v, result)
-		for turn := uint64(0); p == nil && turn < askEvery; turn++ {
-			p = r.ask(turn)
+		for turn := uint64(0); p == nil && turn < readStride; turn++ {
+			p = r.compareReads(turn)
 		}
 		if p == nil || p.Kind != c.want || !strings.Contains(p.Text, c.text) {
 			t.Errorf("got %+v, want kind %d with %q", p, c.want, c.text)

@@ -50,25 +50,25 @@ const (
 // Questions are the reads of every kind, about all that Draw writes.
 var Questions = slices.Concat(keyQuestions(), nodeQuestions(), serviceQuestions(), queryQuestions(), dnsQuestions())
 
-// questions gathers the questions of one store.
-type questions struct {
+// readList gathers the questions of one store.
+type readList struct {
 	store Store
 	all   []Question
 }
 
 // add adds one question for each name.
-func add[A any](to *questions, what string, waits Waits, names []string, ask func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
+func add[A any](list *readList, label string, waits Waits, names []string, read func(*state.View, string, *radix.Waiter) (A, uint64), want func(*State, string) A) {
 	for _, name := range names {
-		to.all = append(to.all, Question{
-			Name: strings.TrimSpace(what + " " + name), Store: to.store, Waits: waits,
-			Ask:  func(v *state.View, w *radix.Waiter) (any, uint64) { return ask(v, name, w) },
+		list.all = append(list.all, Question{
+			Name: strings.TrimSpace(label + " " + name), Store: list.store, Waits: waits,
+			Ask:  func(v *state.View, w *radix.Waiter) (any, uint64) { return read(v, name, w) },
 			Want: func(s *State) any { return want(s, name) },
 		})
 	}
 }
 
-// once is the names of a question that takes none.
-var once = []string{""}
+// noArgs is the names of a question that takes none.
+var noArgs = []string{""}
 
 type (
 	view   = *state.View
@@ -76,17 +76,17 @@ type (
 )
 
 func keyQuestions() []Question {
-	q := &questions{store: Keys}
+	q := &readList{store: Keys}
 	add(q, "the key", Exactly, keyNames,
 		func(v view, key string, w waiter) (*kv.Entry, uint64) { return v.KV.Get(key, w) },
 		func(s *State, key string) *kv.Entry { return s.keys[key] })
-	add(q, "the keys under", Exactly, append(once, prefixes...),
+	add(q, "the keys under", Exactly, append(noArgs, prefixes...),
 		func(v view, prefix string, w waiter) ([]*kv.Entry, uint64) { return v.KV.List(prefix, w) },
-		(*State).under)
+		(*State).withPrefix)
 	add(q, "the directory", Roughly, prefixes,
 		func(v view, prefix string, w waiter) ([]string, uint64) { return v.KV.Keys(prefix, "/", w) },
 		func(s *State, prefix string) (names []string) {
-			for _, e := range s.under(prefix) {
+			for _, e := range s.withPrefix(prefix) {
 				names = append(names, prefix+strings.SplitAfter(e.Key[len(prefix):], "/")[0])
 			}
 			return slices.Compact(names)
@@ -94,28 +94,28 @@ func keyQuestions() []Question {
 	add(q, "the session", Exactly, sessionIDs,
 		func(v view, id string, w waiter) (*kv.Session, uint64) { return v.KV.Session(id, w) },
 		func(s *State, id string) *kv.Session { return s.sessions[id] })
-	add(q, "the sessions", Exactly, once,
+	add(q, "the sessions", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*kv.Session, uint64) { return v.KV.Sessions(w) },
 		func(s *State, _ string) []*kv.Session { return where(s.sessions, nil) })
 	add(q, "the sessions of", Exactly, nodeNames,
 		func(v view, node string, w waiter) ([]*kv.Session, uint64) { return v.KV.NodeSessions(node, w) },
 		func(s *State, node string) []*kv.Session {
-			return where(s.sessions, func(_ string, x *kv.Session) bool { return fold(x.Node) == fold(node) })
+			return where(s.sessions, func(_ string, sess *kv.Session) bool { return fold(sess.Node) == fold(node) })
 		})
 	add(q, "the locks of", Never, sessionIDs,
 		func(v view, id string, _ waiter) ([]string, uint64) { return v.KV.Held(id), 0 },
 		func(s *State, id string) []string {
-			return each(s.heldBy(id), func(e *kv.Entry) string { return e.Key })
+			return mapSlice(s.heldBy(id), func(e *kv.Entry) string { return e.Key })
 		})
-	add(q, "the TTLs and lock-delays", Never, once,
+	add(q, "the TTLs and lock-delays", Never, noArgs,
 		func(v view, _ string, _ waiter) ([]kv.Timer, uint64) { return v.KV.Timers(), 0 },
 		func(s *State, _ string) []kv.Timer { return s.timers() })
 	return q.all
 }
 
 func nodeQuestions() []Question {
-	q := &questions{store: Catalog}
-	add(q, "the nodes", Exactly, once,
+	q := &readList{store: Catalog}
+	add(q, "the nodes", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Node, uint64) { return v.Catalog.Nodes(w) },
 		func(s *State, _ string) []*catalog.Node { return where(s.nodes, nil) })
 	add(q, "the node", Exactly, nodeNames,
@@ -149,7 +149,7 @@ func nodeQuestions() []Question {
 		func(s *State, status string) []*catalog.Check {
 			return where(s.checks, func(_ ref, c *catalog.Check) bool { return status == catalog.AnyState || c.Status == status })
 		})
-	add(q, "the coordinates", Exactly, once,
+	add(q, "the coordinates", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Coordinate, uint64) { return v.Catalog.Coordinates(w) },
 		func(s *State, _ string) []*catalog.Coordinate { return where(s.coordinates, nil) })
 	add(q, "the coordinate of", Exactly, nodeNames[:2],
@@ -161,40 +161,40 @@ func nodeQuestions() []Question {
 }
 
 func serviceQuestions() []Question {
-	q := &questions{store: Catalog}
+	q := &readList{store: Catalog}
 	add(q, "the services on", Exactly, nodeNames,
 		func(v view, node string, w waiter) ([]any, uint64) {
 			n, services, index := v.Catalog.NodeServices(node, w)
 			return []any{n, services}, index
 		},
 		func(s *State, node string) []any { return []any{s.nodes[fold(node)], s.servicesOn(node)} })
-	add(q, "the services with their tags", Exactly, once,
+	add(q, "the services with their tags", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([][]string, uint64) {
 			tags, index := v.Catalog.Services(w)
-			return each(sortedKeys(tags), func(name string) []string { return append([]string{name}, tags[name]...) }), index
+			return mapSlice(sortedKeys(tags), func(name string) []string { return append([]string{name}, tags[name]...) }), index
 		},
 		func(s *State, _ string) [][]string {
 			tags := map[string][]string{}
 			for _, v := range where(s.services, nil) {
 				tags[v.Service] = append(tags[v.Service], v.Tags...)
 			}
-			return each(sortedKeys(tags), func(name string) []string { return append([]string{name}, set(tags[name])...) })
+			return mapSlice(sortedKeys(tags), func(name string) []string { return append([]string{name}, sortedSet(tags[name])...) })
 		})
 	add(q, "the instances of", Exactly, serviceNames,
 		func(v view, name string, w waiter) ([]catalog.Instance, uint64) { return v.Catalog.Instances(name, w) },
 		(*State).instances)
-	add(q, "all instances", Exactly, once,
+	add(q, "all instances", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]catalog.Instance, uint64) { return v.Catalog.AllInstances(w) },
 		func(s *State, _ string) []catalog.Instance {
-			names := each(where(s.services, nil), func(v *catalog.Service) string { return fold(v.Service) })
-			return slices.Concat(each(set(names), s.instances)...)
+			names := mapSlice(where(s.services, nil), func(v *catalog.Service) string { return fold(v.Service) })
+			return slices.Concat(mapSlice(sortedSet(names), s.instances)...)
 		})
 	add(q, "the checks of the service", Exactly, serviceNames,
 		func(v view, name string, w waiter) ([]*catalog.Check, uint64) {
 			return v.Catalog.ServiceChecks(name, w)
 		},
 		func(s *State, name string) []*catalog.Check {
-			return slices.Concat(each(s.instances(name), func(i catalog.Instance) []*catalog.Check {
+			return slices.Concat(mapSlice(s.instances(name), func(i catalog.Instance) []*catalog.Check {
 				return filter(i.Checks, func(c *catalog.Check) bool { return c.ServiceID != "" })
 			})...)
 		})
@@ -207,20 +207,20 @@ func serviceQuestions() []Question {
 }
 
 func queryQuestions() []Question {
-	q := &questions{store: Catalog}
-	add(q, "the prepared queries", Exactly, once,
+	q := &readList{store: Catalog}
+	add(q, "the prepared queries", Exactly, noArgs,
 		func(v view, _ string, w waiter) ([]*catalog.Query, uint64) { return v.Catalog.Queries(w) },
 		func(s *State, _ string) []*catalog.Query { return where(s.queries, nil) })
 	add(q, "the prepared query", Exactly, queryIDs,
 		func(v view, id string, w waiter) (*catalog.Query, uint64) { return v.Catalog.Query(id, w) },
 		func(s *State, id string) *catalog.Query { return s.queries[fold(id)] })
-	add(q, "the query that stands for", Roughly, askedNames,
+	add(q, "the query that stands for", Roughly, lookupNames,
 		func(v view, name string, w waiter) (*catalog.Query, uint64) {
 			found, index, _ := v.Catalog.Resolve(name, w)
 			return found, index
 		},
 		(*State).resolve)
-	add(q, "the result of the query", Never, askedNames,
+	add(q, "the result of the query", Never, lookupNames,
 		func(v view, name string, _ waiter) ([]string, uint64) {
 			found, _, err := v.Catalog.Resolve(name, nil)
 			if err != nil {
@@ -233,7 +233,7 @@ func queryQuestions() []Question {
 			if found == nil {
 				return nil
 			}
-			return s.ranked(found, s.selected(found.Service), true)
+			return s.ranked(found, s.selectInstances(found.Service), true)
 		})
 	return q.all
 }
@@ -241,12 +241,12 @@ func queryQuestions() []Question {
 // ranked returns the names of the instances, sorted, and then their distances from the
 // node that the query wants to be near to: in the order of the list, or sorted.
 func (s *State) ranked(q *catalog.Query, list []catalog.Instance, sorted bool) []string {
-	names := set(each(list, func(i catalog.Instance) string { return i.Node.Node + "/" + i.Service.ID }))
+	names := sortedSet(mapSlice(list, func(i catalog.Instance) string { return i.Node.Node + "/" + i.Service.ID }))
 	from := s.coordinates[fold(q.Service.Near)]
 	if from == nil {
 		return names
 	}
-	distances := each(list, func(i catalog.Instance) int64 {
+	distances := mapSlice(list, func(i catalog.Instance) int64 {
 		switch to := s.coordinates[fold(i.Node.Node)]; to {
 		case from:
 			return 0
@@ -268,18 +268,20 @@ func (s *State) nodesAt(ip string) []*catalog.Node {
 
 func (s *State) servicesAt(ip string) []string {
 	at := where(s.services, func(_ ref, v *catalog.Service) bool { return v.Address == ip })
-	return set(each(at, func(v *catalog.Service) string { return v.Service }))
+	return sortedSet(mapSlice(at, func(v *catalog.Service) string { return v.Service }))
 }
 
 // shuffler returns the random numbers for an answer whose order does not count.
 func shuffler() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
 
-func each[A, B any](list []A, f func(A) B) (mapped []B) {
+func mapSlice[A, B any](list []A, f func(A) B) (mapped []B) {
 	for _, a := range list {
 		mapped = append(mapped, f(a))
 	}
 	return mapped
 }
 
-// set returns the values sorted, each once.
-func set[T cmp.Ordered](list []T) []T { return slices.Compact(slices.Sorted(slices.Values(list))) }
+// sortedSet returns the values sorted, each once.
+func sortedSet[T cmp.Ordered](list []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(list)))
+}

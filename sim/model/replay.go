@@ -24,9 +24,9 @@ func NewReplay(v *state.View) *Replay {
 	return r
 }
 
-// askEvery spreads the questions over so many entries. A wrong answer mostly stays for
+// readStride spreads the questions over so many entries. A wrong answer mostly stays for
 // longer than that.
-const askEvery = 8
+const readStride = 8
 
 // Step judges that a command has led the real state to v, with that result. The command
 // is nil for an entry of Raft's own.
@@ -35,48 +35,48 @@ func (r *Replay) Step(command []byte, v *state.View, result state.Result) *Probl
 	r.view = v
 	c, known := Decode(command)
 	switch {
-	case v.Ahead != before.Ahead:
-		return cmp.Or(r.restored(before), r.watch.See(v, false))
+	case v.IndexOffset != before.IndexOffset:
+		return cmp.Or(r.checkRestore(before), r.watch.See(v, false))
 	case !known:
 		return r.watch.See(v, true)
 	}
-	if got, want := OutcomeOf(result), r.model.Apply(v.Shown(), c); !same(got, want) {
-		return problem(WrongOutcome, "%v: the outcome is %s, and not %s", c, shown(got), shown(want))
+	if got, want := OutcomeOf(result), r.model.Apply(v.ClientIndex(), c); !same(got, want) {
+		return problem(WrongOutcome, "%v: the outcome is %s, and not %s", c, summarize(got), summarize(want))
 	}
 	// A transaction may undo its own change, and a reap raises the indexes of empty answers.
 	single := c.KV != nil && c.KV.Op != kv.OpReap || c.Catalog != nil && c.Catalog.Op != catalog.OpReap
-	p := cmp.Or(r.ask(v.Index), r.watch.See(v, single), r.mirror.follow(v))
+	p := cmp.Or(r.compareReads(v.Index), r.watch.See(v, single), r.mirror.sync(v))
 	if p != nil {
 		p.Text += "; the last command was " + c.String()
 	}
 	return p
 }
 
-// ask compares the answers to the questions whose turn it is.
-func (r *Replay) ask(turn uint64) *Problem {
-	for i := int(turn % askEvery); i < len(Questions); i += askEvery {
+// compareReads compares the answers to the questions whose turn it is.
+func (r *Replay) compareReads(turn uint64) *Problem {
+	for i := int(turn % readStride); i < len(Questions); i += readStride {
 		q := Questions[i]
 		if got, want := first(q.Ask(r.view, nil)), q.Want(r.model); !same(got, want) {
-			return problem(WrongAnswer, "%s: %s, and not %s", q.Name, shown(got), shown(want))
+			return problem(WrongAnswer, "%s: %s, and not %s", q.Name, summarize(got), summarize(want))
 		}
 	}
 	return nil
 }
 
-// restored judges the restore of the backup that the state before it holds. A restore
+// checkRestore judges the restore of the backup that the state before it holds. A restore
 // draws new indexes, so the model compares the rest and then begins anew.
-func (r *Replay) restored(before *state.View) *Problem {
-	loaded, err := state.LoadView(before.Backup.Read())
+func (r *Replay) checkRestore(before *state.View) *Problem {
+	loaded, err := state.LoadView(before.Backup.NewReader())
 	if err != nil {
 		return problem(WrongOutcome, "a backup was restored that cannot be read: %v", err)
 	}
 	want, got := r.model, From(r.view)
-	want.index = r.view.Shown()
+	want.index = r.view.ClientIndex()
 	want.restore(From(loaded))
 	r.model = got
 	for i, table := range got.content() {
 		if wanted := want.content()[i]; !same(table, wanted) {
-			return problem(WrongOutcome, "a restore leaves %s, and not %s", shown(table), shown(wanted))
+			return problem(WrongOutcome, "a restore leaves %s, and not %s", summarize(table), summarize(wanted))
 		}
 	}
 	return nil
@@ -89,13 +89,13 @@ func (s *State) restore(saved *State) {
 	for _, q := range where(saved.queries, nil) {
 		s.restoreQuery(q)
 	}
-	for _, n := range where(s.nodes, s.external) {
+	for _, n := range where(s.nodes, s.isExternal) {
 		if s.neededBySession(n, saved) {
 			continue
 		}
 		s.deregister(catalog.Deregistration{Node: n.Node})
 	}
-	for _, n := range where(saved.nodes, saved.external) {
+	for _, n := range where(saved.nodes, saved.isExternal) {
 		if s.nodes[fold(n.Node)] != nil || s.nodeWithID(n.ID) != nil {
 			continue // a node that stays has the name or the ID
 		}
@@ -128,11 +128,11 @@ func (s *State) restoreQuery(q *catalog.Query) {
 // neededBySession reports whether a session on a node could not live on the backup's
 // version of it, where a check may belong to another machine or service.
 func (s *State) neededBySession(n *catalog.Node, saved *State) bool {
-	for _, x := range where(s.sessions, func(_ string, x *kv.Session) bool { return fold(x.Node) == fold(n.Node) }) {
-		if !saved.supports(x) || !saved.external(n.Node, nil) || saved.nodes[fold(n.Node)].ID != n.ID {
+	for _, sess := range where(s.sessions, func(_ string, sess *kv.Session) bool { return fold(sess.Node) == fold(n.Node) }) {
+		if !saved.dependenciesHealthy(sess) || !saved.isExternal(n.Node, nil) || saved.nodes[fold(n.Node)].ID != n.ID {
 			return true
 		}
-		for _, id := range x.Checks() {
+		for _, id := range sess.Checks() {
 			if saved.checks[refTo(n.Node, id)].ServiceID != s.checks[refTo(n.Node, id)].ServiceID {
 				return true
 			}
@@ -141,31 +141,31 @@ func (s *State) neededBySession(n *catalog.Node, saved *State) bool {
 	return false
 }
 
-func (s *State) external(node string, _ *catalog.Node) bool {
+func (s *State) isExternal(node string, _ *catalog.Node) bool {
 	return s.checks[refTo(node, catalog.SerfHealth)] == nil
 }
 
 // content returns the tables that a restore replaces, without indexes.
 func (s *State) content() []any {
 	return []any{
-		each(where(s.nodes, nil), func(p *catalog.Node) catalog.Node {
+		mapSlice(where(s.nodes, nil), func(p *catalog.Node) catalog.Node {
 			n := *p
 			n.Node, n.CreateIndex, n.ModifyIndex = fold(n.Node), 0, 0
 			return n
 		}),
-		each(where(s.services, nil), func(p *catalog.Service) catalog.Service { v := *p; v.CreateIndex, v.ModifyIndex = 0, 0; return v }),
-		each(where(s.checks, nil), func(p *catalog.Check) catalog.Check {
+		mapSlice(where(s.services, nil), func(p *catalog.Service) catalog.Service { v := *p; v.CreateIndex, v.ModifyIndex = 0, 0; return v }),
+		mapSlice(where(s.checks, nil), func(p *catalog.Check) catalog.Check {
 			c := *p
 			c.Node, c.CreateIndex, c.ModifyIndex = fold(c.Node), 0, 0
 			return c
 		}),
 		where(s.sessions, nil),
-		each(where(s.queries, nil), func(p *catalog.Query) catalog.Query {
+		mapSlice(where(s.queries, nil), func(p *catalog.Query) catalog.Query {
 			q := *p
 			q.ID, q.CreateIndex, q.ModifyIndex = fold(q.ID), 0, 0
 			return q
 		}),
-		each(where(s.keys, nil), func(p *kv.Entry) kv.Entry { e := *p; e.CreateIndex = 0; return e }),
+		mapSlice(where(s.keys, nil), func(p *kv.Entry) kv.Entry { e := *p; e.CreateIndex = 0; return e }),
 		s.timers(),
 	}
 }
@@ -176,8 +176,8 @@ type mirror struct {
 	index uint64
 }
 
-// follow brings the copy up to date now and then, and compares it with the keys.
-func (m *mirror) follow(v *state.View) *Problem {
+// sync brings the copy up to date now and then, and compares it with the keys.
+func (m *mirror) sync(v *state.View) *Problem {
 	if v.Index%7 > 1 { // so it sees both single entries and several at once
 		return nil
 	}
@@ -191,12 +191,12 @@ func (m *mirror) follow(v *state.View) *Problem {
 	}
 	for _, e := range append(changes.Added, changes.Updated...) {
 		if same(m.keys[e.Key], e) {
-			return problem(WrongAnswer, "the changes since index %d have %s, which is older", since, shown(e))
+			return problem(WrongAnswer, "the changes since index %d have %s, which is older", since, summarize(e))
 		}
 		m.keys[e.Key] = e
 	}
 	if got, want := where(m.keys, nil), first(v.KV.List(prefix, nil)); !same(got, want) {
-		return problem(WrongAnswer, "the changes since index %d lead to %s, and not to %s", since, shown(got), shown(want))
+		return problem(WrongAnswer, "the changes since index %d lead to %s, and not to %s", since, summarize(got), summarize(want))
 	}
 	return nil
 }

@@ -47,8 +47,8 @@ func From(v *state.View) *State {
 	for _, e := range first(v.KV.List("", nil)) {
 		s.keys[e.Key] = e
 	}
-	for _, x := range first(v.KV.Sessions(nil)) {
-		s.sessions[x.ID] = x
+	for _, sess := range first(v.KV.Sessions(nil)) {
+		s.sessions[sess.ID] = sess
 	}
 	for _, t := range v.KV.Timers() {
 		if d, ok := v.KV.Delay(t.Key); ok {
@@ -124,15 +124,15 @@ func (s *State) Apply(index uint64, c Command) Outcome {
 	s.index = index
 	switch {
 	case c.KV != nil:
-		return Outcome{Status: s.changeKeys(*c.KV)}
+		return Outcome{Status: s.applyKV(*c.KV)}
 	case c.Catalog != nil:
-		return Outcome{Status: s.changeCatalog(*c.Catalog)}
+		return Outcome{Status: s.applyCatalog(*c.Catalog)}
 	}
 	before, out := s.clone(), Outcome{Status: Done}
 	for i, op := range c.Txn {
-		run := s.onRow
+		run := s.applyRowOp
 		if op.Entry != nil {
-			run = s.onKey
+			run = s.applyKeyOp
 		}
 		results, ok := run(op)
 		if out.Results = append(out.Results, results...); !ok {
@@ -145,12 +145,12 @@ func (s *State) Apply(index uint64, c Command) Outcome {
 	return out
 }
 
-// onKey runs an operation of a transaction on a key.
-func (s *State) onKey(op state.Operation) (results []state.OpResult, ok bool) {
+// applyKeyOp runs an operation of a transaction on a key.
+func (s *State) applyKeyOp(op state.Operation) (results []state.OpResult, ok bool) {
 	key := op.Entry.Key
 	e := s.keys[key]
 	write := func(o kv.Op) bool {
-		return s.changeKeys(kv.Command{Op: o, Key: key, Value: op.Entry.Value, Flags: op.Entry.Flags, CAS: op.Index, Session: op.Entry.Session}) == Done
+		return s.applyKV(kv.Command{Op: o, Key: key, Value: op.Entry.Value, Flags: op.Entry.Flags, CAS: op.Index, Session: op.Entry.Session}) == Done
 	}
 	switch op.Verb {
 	case state.VerbGet:
@@ -158,7 +158,7 @@ func (s *State) onKey(op state.Operation) (results []state.OpResult, ok bool) {
 	case state.VerbGetOrEmpty:
 		return []state.OpResult{{Entry: cmp.Or(e, &kv.Entry{Key: key})}}, true
 	case state.VerbGetTree:
-		for _, e := range s.under(key) {
+		for _, e := range s.withPrefix(key) {
 			results = append(results, state.OpResult{Entry: e})
 		}
 		return results, true
@@ -186,13 +186,13 @@ func (s *State) onKey(op state.Operation) (results []state.OpResult, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	short := *s.keys[key]
-	short.Value = nil
-	return []state.OpResult{{Entry: &short}}, true
+	withoutValue := *s.keys[key]
+	withoutValue.Value = nil
+	return []state.OpResult{{Entry: &withoutValue}}, true
 }
 
-// onRow runs an operation of a transaction on a node, a service or a check.
-func (s *State) onRow(op state.Operation) (results []state.OpResult, ok bool) {
+// applyRowOp runs an operation of a transaction on a node, a service or a check.
+func (s *State) applyRowOp(op state.Operation) (results []state.OpResult, ok bool) {
 	r := op.Row.Normalize()
 	row, index := s.row(r)
 	switch op.Verb {
@@ -202,7 +202,7 @@ func (s *State) onRow(op state.Operation) (results []state.OpResult, ok bool) {
 		if r.Service != nil || len(r.Checks) > 0 {
 			r.SkipNodeUpdate, r.Node.Address = true, "" // the node must exist
 		}
-		ok = (op.Verb == state.VerbSet || op.Index == index) && s.changeCatalog(catalog.Command{Registration: r}) == Done
+		ok = (op.Verb == state.VerbSet || op.Index == index) && s.applyCatalog(catalog.Command{Registration: r}) == Done
 		row, _ = s.row(r)
 	case state.VerbDelete, state.VerbDeleteCAS:
 		if op.Verb == state.VerbDeleteCAS && (index == 0 || op.Index != index) {
@@ -219,7 +219,7 @@ func (s *State) onRow(op state.Operation) (results []state.OpResult, ok bool) {
 		default:
 			return nil, true
 		}
-		s.changeCatalog(catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
+		s.applyCatalog(catalog.Command{Op: catalog.OpDeregister, Deregistration: d})
 		return nil, true
 	}
 	return []state.OpResult{{Row: row}}, ok

@@ -34,12 +34,12 @@ func problem(kind Kind, format string, args ...any) *Problem {
 // value is ready to use.
 type Watch struct {
 	view    *state.View
-	queries []blocked // by question
+	queries []blockingQuery // by question
 }
 
-// blocked is a blocking query, with the last answer that it got.
-type blocked struct {
-	answer any
+// blockingQuery is a blocking query, with the last answer that it got.
+type blockingQuery struct {
+	result any
 	index  uint64
 	waiter *radix.Waiter
 }
@@ -50,34 +50,34 @@ type blocked struct {
 func (w *Watch) See(v *state.View, single bool) *Problem {
 	before := w.view
 	if w.view = v; before == nil {
-		w.queries = make([]blocked, len(Questions))
+		w.queries = make([]blockingQuery, len(Questions))
 	}
 	for i, q := range Questions {
 		if q.Waits == Never || before != nil && !q.Store.changed(before, v) {
 			continue
 		}
-		was := w.queries[i]
-		now, woken := was, before == nil || was.waiter.Fired()
+		prev := w.queries[i]
+		cur, woken := prev, before == nil || prev.waiter.Fired()
 		var fresh *radix.Waiter
 		if woken {
 			fresh = radix.NewWaiter(nil)
-			now.waiter = fresh
+			cur.waiter = fresh
 		}
-		now.answer, now.index = q.Ask(v, fresh)
-		if w.queries[i] = now; before == nil {
+		cur.result, cur.index = q.Ask(v, fresh)
+		if w.queries[i] = cur; before == nil {
 			continue
 		}
 		if woken {
-			was.waiter.Stop()
+			prev.waiter.Stop()
 		}
-		changed, strict := !same(was.answer, now.answer), single && q.Waits == Exactly
+		changed, strict := !same(prev.result, cur.result), single && q.Waits == Exactly
 		switch {
 		case changed && !woken:
-			return problem(NotWoken, "%s: the answer changed from %s to %s, and nobody was woken", q.Name, shown(was.answer), shown(now.answer))
-		case changed && now.index <= before.Shown(), now.index < was.index, now.index > v.Shown(), strict && !changed && now.index != was.index:
-			return problem(WrongIndex, "%s: the index went from %d to %d, and the answer from %s to %s", q.Name, was.index, now.index, shown(was.answer), shown(now.answer))
+			return problem(NotWoken, "%s: the answer changed from %s to %s, and nobody was woken", q.Name, summarize(prev.result), summarize(cur.result))
+		case changed && cur.index <= before.ClientIndex(), cur.index < prev.index, cur.index > v.ClientIndex(), strict && !changed && cur.index != prev.index:
+			return problem(WrongIndex, "%s: the index went from %d to %d, and the answer from %s to %s", q.Name, prev.index, cur.index, summarize(prev.result), summarize(cur.result))
 		case strict && !changed && woken:
-			return problem(WokenInVain, "%s: a query was woken, but the answer is still %s", q.Name, shown(now.answer))
+			return problem(WokenInVain, "%s: a query was woken, but the answer is still %s", q.Name, summarize(cur.result))
 		}
 	}
 	return nil
@@ -89,7 +89,7 @@ func Compare(got, want *state.View) *Problem {
 		a, i := q.Ask(got, nil)
 		b, j := q.Ask(want, nil)
 		if !same(a, b) {
-			return problem(WrongAnswer, "%s: %s, and not %s", q.Name, shown(a), shown(b))
+			return problem(WrongAnswer, "%s: %s, and not %s", q.Name, summarize(a), summarize(b))
 		}
 		if i != j {
 			return problem(WrongIndex, "%s: the index is %d, and not %d", q.Name, i, j)
@@ -101,14 +101,14 @@ func Compare(got, want *state.View) *Problem {
 	return nil
 }
 
-// shown is text for a message.
-func shown(answer any) string {
-	const most = 600
-	switch s := text(answer); {
+// summarize is text for a message.
+func summarize(result any) string {
+	const maxLen = 600
+	switch s := formatValue(result); {
 	case s == "":
 		return "nothing"
-	case len(s) > most:
-		return s[:most] + "..."
+	case len(s) > maxLen:
+		return s[:maxLen] + "..."
 	default:
 		return s
 	}

@@ -11,101 +11,101 @@ import (
 // services draws instances of services on all hosts, who looks them up, and
 // what becomes of the client agents meanwhile. It draws from a stream of its
 // own.
-func (r *randomScenario) services(own *rand.Rand) {
-	if r.focus != Catalog && (r.focus != All && r.focus != Locks || own.IntN(4) > 0) {
+func (r *randomScenario) services(rng *rand.Rand) {
+	if r.focus != Catalog && (r.focus != All && r.focus != Locks || rng.IntN(4) > 0) {
 		return
 	}
-	flip := []time.Duration{200, 1000, 5000}[own.IntN(3)] * time.Millisecond
-	r.line("services %d names=%d flip=%v", 1+own.IntN(12), 1+own.IntN(3), flip)
+	flip := []time.Duration{200, 1000, 5000}[rng.IntN(3)] * time.Millisecond
+	r.line("services %d names=%d flip=%v", 1+rng.IntN(12), 1+rng.IntN(3), flip)
 	sessions := r.focus == Locks // that queries can be bound to
-	if own.IntN(2) == 0 || sessions {
-		n, think := 1+own.IntN(3), []time.Duration{100, 1000}[own.IntN(2)]*time.Millisecond
+	if rng.IntN(2) == 0 || sessions {
+		n, think := 1+rng.IntN(3), []time.Duration{100, 1000}[rng.IntN(2)]*time.Millisecond
 		queries := ""
-		if own.IntN(2) == 0 || sessions {
+		if rng.IntN(2) == 0 || sessions {
 			queries = " queries=1"
 		}
 		r.line("lookups %d think=%v%s", n, think, queries)
 	}
-	if own.IntN(4) == 0 { // past all agents, a machine that gets another name
-		t := kernel.Uniform(own, faultsBegin, 10*time.Second)
+	if rng.IntN(4) == 0 { // past all agents, a machine that gets another name
+		t := kernel.Uniform(rng, faultsBegin, 10*time.Second)
 		r.at(t, "catalog-register tea web node-id=4f1c address=192.0.2.7")
-		r.at(t+kernel.Uniform(own, time.Second, 9*time.Second), "catalog-register cup web node-id=4f1c address=192.0.2.7")
+		r.at(t+kernel.Uniform(rng, time.Second, 9*time.Second), "catalog-register cup web node-id=4f1c address=192.0.2.7")
 	}
-	if r.agents == 0 || own.IntN(2) == 0 {
+	if r.agents == 0 || rng.IntN(2) == 0 {
 		return
 	}
-	for t := faultsBegin; t < faultsEnd; t += kernel.Uniform(own, 100*time.Millisecond, 4*time.Second) {
-		r.at(t, "%s", agentFault(own, fmt.Sprintf("a%d", 1+own.IntN(r.agents))))
+	for t := faultsBegin; t < faultsEnd; t += kernel.Uniform(rng, 100*time.Millisecond, 4*time.Second) {
+		r.at(t, "%s", agentFault(rng, fmt.Sprintf("a%d", 1+rng.IntN(r.agents))))
 	}
 }
 
 // events draws user events. It draws from a stream of its own.
-func (r *randomScenario) events(own *rand.Rand) {
-	if r.focus != SWIM && (r.focus != All || own.IntN(4) > 0) {
+func (r *randomScenario) events(rng *rand.Rand) {
+	if r.focus != SWIM && (r.focus != All || rng.IntN(4) > 0) {
 		return
 	}
-	for n := range 2 + own.IntN(6) {
-		r.at(kernel.Uniform(own, faultsBegin, faultsEnd-faultsBegin), "fire e%d", n+1)
+	for n := range 2 + rng.IntN(6) {
+		r.at(kernel.Uniform(rng, faultsBegin, faultsEnd-faultsBegin), "fire e%d", n+1)
 	}
 }
 
 // locks adds clients that hold locks, and the faults that strike them.
-func (r *randomScenario) locks(own, faults *rand.Rand) {
-	if r.focus != Locks && (r.focus != All || own.IntN(4) > 0) {
+func (r *randomScenario) locks(rng, faultRNG *rand.Rand) {
+	if r.focus != Locks && (r.focus != All || rng.IntN(4) > 0) {
 		return
 	}
-	think := []int{50, 100, 300}[own.IntN(3)]
-	ttl := []int{1, 3, 6}[own.IntN(3)]
-	delay := []int{0, 1, 3}[own.IntN(3)]
-	n, keys := 2+own.IntN(4), 1+own.IntN(3)
-	r.line("lockers %d keys=%d think=%dms ttl=%ds delay=%ds%s", n, keys, think, ttl, delay, r.holders(faults))
+	think := []int{50, 100, 300}[rng.IntN(3)]
+	ttl := []int{1, 3, 6}[rng.IntN(3)]
+	delay := []int{0, 1, 3}[rng.IntN(3)]
+	n, keys := 2+rng.IntN(4), 1+rng.IntN(3)
+	r.line("lockers %d keys=%d think=%dms ttl=%ds delay=%ds%s", n, keys, think, ttl, delay, r.lockFaults(faultRNG))
 }
 
-// long draws, for some runs, a fault that lasts longer than others: until all
+// longFault draws, for some runs, a fault that lasts longer than others: until all
 // members have declared each other failed and no longer gossip to the failed
 // ones, until another server has replaced a failed one, or until deletions are
 // forgotten. It returns when the faults end.
-func (r *randomScenario) long(own *rand.Rand) time.Duration {
-	lasts := kernel.Uniform(own, 60*time.Second, 60*time.Second)
-	switch which := own.IntN(8); {
-	case which == 0 && r.focus == SWIM:
+func (r *randomScenario) longFault(rng *rand.Rand) time.Duration {
+	duration := kernel.Uniform(rng, 60*time.Second, 60*time.Second)
+	switch choice := rng.IntN(8); {
+	case choice == 0 && r.focus == SWIM:
 		r.line("at %v partition halves", faultsEnd)
 		// Were only the links of a quorum to heal, one of many would have to
 		// try one of many.
-		r.line("at %v heal", faultsEnd+lasts)
-	case which == 0 && r.focus == Catalog && r.changes == 0:
+		r.line("at %v heal", faultsEnd+duration)
+	case choice == 0 && r.focus == Catalog && r.changes == 0:
 		r.line("at %v heal", faultsEnd)
 		r.line("restart all")
-		r.line("binary n%d speaks=older", 1+own.IntN(r.servers))
+		r.line("binary n%d speaks=older", 1+rng.IntN(r.servers))
 		r.line("wait 30s")
-		r.line("server n%d joins all%s", r.servers+1, r.knobs)
-	case which == 1 && (r.focus == All || r.focus == KV) && own.IntN(4) == 0:
+		r.line("server n%d joins all%s", r.servers+1, r.serverArgs)
+	case choice == 1 && (r.focus == All || r.focus == KV) && rng.IntN(4) == 0:
 		r.line("at %v recover all", faultsEnd)
 		r.line("stop")
 		r.line("wait 17m")
 		r.line("clients 2 keys=3 think=50ms")
 		r.line("crash leader")
-		lasts = 17*time.Minute + 3*time.Second
+		duration = 17*time.Minute + 3*time.Second
 	default:
 		return faultsEnd
 	}
-	return faultsEnd + lasts
+	return faultsEnd + duration
 }
 
-// peace adds, to some runs, a last phase without other faults. Services change
+// calmPhase adds, to some runs, a last phase without other faults. Services change
 // while no fault excuses a wrong answer, or one agent fails and nothing else
 // hides that.
-func (r *randomScenario) peace(own *rand.Rand) {
-	which := own.IntN(10)
+func (r *randomScenario) calmPhase(rng *rand.Rand) {
+	choice := rng.IntN(10)
 	switch {
-	case which == 0 && (r.focus == Catalog || r.focus == All && r.agents > 0):
+	case choice == 0 && (r.focus == Catalog || r.focus == All && r.agents > 0):
 		r.line("network loss=0%% flip=0%% burst=0%% tail=0%% garble=0%% reset=0%%")
-		r.line("services %d names=%d flip=%ds", 3+own.IntN(8), 1+own.IntN(4), 5+own.IntN(10))
+		r.line("services %d names=%d flip=%ds", 3+rng.IntN(8), 1+rng.IntN(4), 5+rng.IntN(10))
 		r.line("lookups 3 think=1s queries=1")
 		r.line("wait 240s")
-	case which == 1 && (r.focus == Catalog || r.focus == SWIM):
-		r.line("%s a%d", []string{"crash", "kill"}[own.IntN(2)], 1+own.IntN(r.agents))
-		r.line("wait %v", kernel.Uniform(own, 60*time.Second, 60*time.Second).Round(time.Second))
+	case choice == 1 && (r.focus == Catalog || r.focus == SWIM):
+		r.line("%s a%d", []string{"crash", "kill"}[rng.IntN(2)], 1+rng.IntN(r.agents))
+		r.line("wait %v", kernel.Uniform(rng, 60*time.Second, 60*time.Second).Round(time.Second))
 		r.line("restart all")
 	default:
 		return
@@ -113,30 +113,30 @@ func (r *randomScenario) peace(own *rand.Rand) {
 	r.line("quiet 30s")
 }
 
-// hasty gives one agent, in some runs, shorter gossip timeouts than the others
+// shortTimeouts gives one agent, in some runs, shorter gossip timeouts than the others
 // have. No other agent may be declared failed because of that.
-func (r *randomScenario) hasty(own *rand.Rand) {
-	if r.agents > 0 && own.IntN(6) == 0 {
-		r.line("timing a%d gossip=%d", 1+own.IntN(r.agents), 2+own.IntN(3))
+func (r *randomScenario) shortTimeouts(rng *rand.Rand) {
+	if r.agents > 0 && rng.IntN(6) == 0 {
+		r.line("timing a%d gossip=%d", 1+rng.IntN(r.agents), 2+rng.IntN(3))
 	}
 }
 
-// absence isolates one agent, in some runs, while all others are well. It may
+// agentOutage isolates one agent, in some runs, while all others are well. It may
 // return before or after the others declare it failed. In other runs the power
 // of all agents fails at once. An agent that returns must not harm those that
 // stayed.
-func (r *randomScenario) absence(own *rand.Rand) {
-	if r.agents == 0 || own.IntN(4) > 0 {
+func (r *randomScenario) agentOutage(rng *rand.Rand) {
+	if r.agents == 0 || rng.IntN(4) > 0 {
 		return
 	}
 	r.line("wait 20s")
-	if own.IntN(4) > 0 {
-		r.line("isolate a%d", 1+own.IntN(r.agents))
-		r.line("wait %v", kernel.Uniform(own, 10*time.Second, 80*time.Second).Round(time.Second))
+	if rng.IntN(4) > 0 {
+		r.line("isolate a%d", 1+rng.IntN(r.agents))
+		r.line("wait %v", kernel.Uniform(rng, 10*time.Second, 80*time.Second).Round(time.Second))
 		r.line("heal")
 	} else {
 		r.line("crash agents")
-		r.line("wait %v", kernel.Uniform(own, time.Second, 60*time.Second).Round(time.Second))
+		r.line("wait %v", kernel.Uniform(rng, time.Second, 60*time.Second).Round(time.Second))
 		r.line("restart agents")
 	}
 	r.line("wait 60s")
@@ -144,11 +144,11 @@ func (r *randomScenario) absence(own *rand.Rand) {
 }
 
 // agentFault draws a fault of an agent, or the end of one.
-func agentFault(own *rand.Rand, name string) string {
+func agentFault(rng *rand.Rand, name string) string {
 	steps := []string{
 		"crash " + name, "kill " + name, "restart agents", "restart agents",
 		"isolate " + name, "cut " + name + " leader", "heal",
 		"maintenance " + name + " on", "maintenance " + name + " off",
 	}
-	return steps[own.IntN(len(steps))]
+	return steps[rng.IntN(len(steps))]
 }

@@ -9,22 +9,22 @@ import (
 	"praetor/sim/kernel"
 )
 
-// The first fault comes after farBegin. Gossip between datacenters is slow, so there are
+// The first fault comes after wanFaultsStart. Gossip between datacenters is slow, so there are
 // faults for minutes.
-const farBegin = 15 * time.Second
+const wanFaultsStart = 15 * time.Second
 
 // datacenters writes a scenario of three datacenters. Clients ask their own one and the
 // others. For two minutes or ten, links between datacenters are cut, whole datacenters
 // are dark, and servers crash. Then everything heals, and all must be as it was.
 func (r *randomScenario) datacenters() {
 	r.line("datacenters 3 servers=%d", pick(r, 1, 3, 3))
-	for _, pair := range pairs {
+	for _, pair := range datacenterPairs {
 		r.line("link %s delay=%dms jitter=%dms loss=%d%%", pair, 5+r.rand.IntN(95), 1+r.rand.IntN(10), pick(r, 0, 0, 1, 5))
 	}
-	for _, dc := range all3 {
+	for _, dc := range datacenterNames {
 		r.line("expect leader in %s within 30s", dc)
 	}
-	for _, dc := range all3 {
+	for _, dc := range datacenterNames {
 		r.line("expect datacenters 3 in %s within 120s", dc)
 		r.line("query shop shop failover=dc1,dc2,dc3 in %s", dc)
 	}
@@ -35,18 +35,18 @@ func (r *randomScenario) datacenters() {
 	r.line("clients 1 keys=2 think=1s dc=%s in %s", r.datacenter(), r.datacenter())
 	end := pick(r, 2, 2, 2, 10) * int(time.Minute)
 	for range 2 + r.rand.IntN(8) {
-		r.trouble(time.Duration(end))
+		r.wanFault(time.Duration(end))
 	}
 	slices.SortStableFunc(r.timed, func(a, b timedLine) int { return cmp.Compare(a.at, b.at) })
 	for _, l := range r.timed {
 		r.line("at %v %s", l.at, l.text)
 	}
 	r.line("at %v heal", time.Duration(end))
-	for _, pair := range pairs {
+	for _, pair := range datacenterPairs {
 		r.line("firewall %s drops=nothing", pair)
 		r.line("link %s delay=20ms jitter=2ms loss=0%%", pair)
 	}
-	for _, dc := range all3 {
+	for _, dc := range datacenterNames {
 		r.line("recover all in %s", dc)
 		r.line("progress in %s", dc)
 	}
@@ -55,25 +55,25 @@ func (r *randomScenario) datacenters() {
 }
 
 var (
-	all3  = []string{"dc1", "dc2", "dc3"}
-	pairs = []string{"dc1 dc2", "dc1 dc3", "dc2 dc3"}
+	datacenterNames = []string{"dc1", "dc2", "dc3"}
+	datacenterPairs = []string{"dc1 dc2", "dc1 dc3", "dc2 dc3"}
 )
 
-func (r *randomScenario) datacenter() string { return pick(r, all3...) }
+func (r *randomScenario) datacenter() string { return pick(r, datacenterNames...) }
 
-// trouble adds a fault that is over before all is to heal.
-func (r *randomScenario) trouble(last time.Duration) {
-	begin := kernel.Uniform(r.rand, farBegin, last-farBegin).Round(time.Millisecond)
-	end := min(begin+r.between(time.Second, last), last).Round(time.Millisecond)
-	dc, pair, arrow := r.datacenter(), pick(r, pairs...), pick(r, " ", " -> ")
-	way := pair[:3] + arrow + pair[4:]
+// wanFault adds a fault that is over before all is to heal.
+func (r *randomScenario) wanFault(deadline time.Duration) {
+	start := kernel.Uniform(r.rand, wanFaultsStart, deadline-wanFaultsStart).Round(time.Millisecond)
+	end := min(start+r.between(time.Second, deadline), deadline).Round(time.Millisecond)
+	dc, pair, arrow := r.datacenter(), pick(r, datacenterPairs...), pick(r, " ", " -> ")
+	link := pair[:3] + arrow + pair[4:]
 	fault := pick(r,
 		[2]string{"dark " + dc, "heal " + dc},
-		[2]string{"cut " + way, "heal " + pair},
-		[2]string{"firewall " + way + " drops=requests", "firewall " + way + " drops=nothing"},
-		[2]string{"firewall " + way + " drops=gossip", "firewall " + way + " drops=nothing"},
+		[2]string{"cut " + link, "heal " + pair},
+		[2]string{"firewall " + link + " drops=requests", "firewall " + link + " drops=nothing"},
+		[2]string{"firewall " + link + " drops=gossip", "firewall " + link + " drops=nothing"},
 		[2]string{"pause servers in " + dc, "resume servers in " + dc},
 		[2]string{fmt.Sprintf("crash %s in %s", pick(r, "leader", "servers", "all"), dc), "restart all in " + dc},
 	)
-	r.timed = append(r.timed, timedLine{begin, fault[0]}, timedLine{end, fault[1]})
+	r.timed = append(r.timed, timedLine{start, fault[0]}, timedLine{end, fault[1]})
 }

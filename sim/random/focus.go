@@ -33,8 +33,8 @@ var mix = [...]Focus{
 	Routine, SWIM, Stores, Raft, Locks, Routine, Catalog, All, SWIM, Raft, Routine, Access,
 }
 
-// of returns the focus of one seed.
-func (f Focus) of(seed uint64) Focus {
+// forSeed returns the focus of one seed.
+func (f Focus) forSeed(seed uint64) Focus {
 	switch {
 	case f != All:
 		return f
@@ -59,8 +59,8 @@ func ParseFocus(name string) (Focus, error) {
 	return Focus(i), nil
 }
 
-// scenario returns the name that sim run knows the random scenarios by.
-func (f Focus) scenario() string {
+// scenarioName returns the name that sim run knows the random scenarios by.
+func (f Focus) scenarioName() string {
 	if f == All {
 		return "random"
 	}
@@ -70,7 +70,7 @@ func (f Focus) scenario() string {
 // Named returns the focus of the random scenarios of that name.
 func Named(name string) (Focus, bool) {
 	for i := range Focuses {
-		if f := Focus(i); f.scenario() == name {
+		if f := Focus(i); f.scenarioName() == name {
 			return f, true
 		}
 	}

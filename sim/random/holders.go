@@ -8,43 +8,43 @@ import (
 	"praetor/sim/kernel"
 )
 
-// holders adds events that disturb clients with locks: their node is removed
+// lockFaults adds events that disturb clients with locks: their node is removed
 // from the catalog or paused, others write or delete the locked keys, or a
 // backup is restored. The node ext has no agent. holders returns the argument
 // of "lockers" that says how many of their requests write or delete a key
 // without having its lock.
-func (r *randomScenario) holders(own *rand.Rand) (strays string) {
-	if own.IntN(3) == 0 {
+func (r *randomScenario) lockFaults(rng *rand.Rand) (strays string) {
+	if rng.IntN(3) == 0 {
 		return ""
 	}
-	if own.IntN(2) == 0 {
-		strays = fmt.Sprintf(" strays=%d", 1+own.IntN(20))
+	if rng.IntN(2) == 0 {
+		strays = fmt.Sprintf(" strays=%d", 1+rng.IntN(20))
 	}
 	if r.agents == 0 {
 		r.agents = 2
 		r.line("agents 2")
 	}
-	restores := own.IntN(3) == 0
-	for t := faultsBegin; t < faultsEnd; t += kernel.Uniform(own, time.Second, 4*time.Second) {
-		a := fmt.Sprintf("a%d", 1+own.IntN(r.agents))
-		switch own.IntN(8) {
+	restores := rng.IntN(3) == 0
+	for t := faultsBegin; t < faultsEnd; t += kernel.Uniform(rng, time.Second, 4*time.Second) {
+		a := fmt.Sprintf("a%d", 1+rng.IntN(r.agents))
+		switch rng.IntN(8) {
 		case 0, 1: // gossip needs some seconds to see that they have failed
 			r.at(t, "crash agents")
 			for n := range r.agents {
-				r.at(t+kernel.Uniform(own, 6*time.Second, 6*time.Second), "force-leave a%d", n+1)
+				r.at(t+kernel.Uniform(rng, 6*time.Second, 6*time.Second), "force-leave a%d", n+1)
 			}
 		case 2, 7:
 			r.at(t, "catalog-deregister %s", a)
 		case 3:
 			r.at(t, "catalog-register ext tea")
-			r.at(t+kernel.Uniform(own, time.Second, 4*time.Second), "catalog-deregister ext")
+			r.at(t+kernel.Uniform(rng, time.Second, 4*time.Second), "catalog-deregister ext")
 		case 4:
-			r.at(t, "pause %s for %v", a, kernel.Uniform(own, time.Second, 9*time.Second).Round(time.Millisecond))
+			r.at(t, "pause %s for %v", a, kernel.Uniform(rng, time.Second, 9*time.Second).Round(time.Millisecond))
 		case 5:
 			r.at(t, "restart %s", a)
 		case 6:
 			if restores {
-				r.at(t, "restore lock%d", 1+own.IntN(3))
+				r.at(t, "restore lock%d", 1+rng.IntN(3))
 			}
 		}
 	}

@@ -66,12 +66,12 @@ type operator struct {
 }
 
 // outage draws one fault and its end. The edits go on meanwhile.
-func (o *operator) outage(longest time.Duration) {
+func (o *operator) outage(maxDuration time.Duration) {
 	host := pick(o.randomScenario, "a1", "a2", o.server(), o.server())
-	lasts := o.between(2*time.Second, longest)
+	duration := o.between(2*time.Second, maxDuration)
 	if o.coin() {
 		o.line("%s %s", pick(o.randomScenario, "crash", "kill"), host)
-		o.edit(lasts, host)
+		o.edit(duration, host)
 		o.line("restart %s", host)
 		return
 	}
@@ -81,15 +81,15 @@ func (o *operator) outage(longest time.Duration) {
 		return
 	}
 	o.line("isolate %s", pick(o.randomScenario, host, "leader"))
-	o.edit(lasts, "")
+	o.edit(duration, "")
 	o.line("heal")
 }
 
 // edit draws edits for some time, at agents other than the one that is down. Half of
 // them come while the one before is still on its way to the catalog.
-func (o *operator) edit(lasts time.Duration, down string) {
+func (o *operator) edit(duration time.Duration, down string) {
 	host := "a1"
-	for end := o.now + lasts; o.now < end; {
+	for end := o.now + duration; o.now < end; {
 		o.now += time.Millisecond
 		if o.coin() {
 			o.now += o.between(o.pause, 10*o.pause).Round(time.Millisecond)
@@ -106,24 +106,24 @@ func (o *operator) change(host string) string {
 	r := o.randomScenario
 	id, check := pick(r, "e1", "e2", "e3"), pick(r, "x1", "x2")
 	instance := host + " " + id
-	switch what := r.rand.IntN(12); {
-	case what < 2 || !o.registered[instance]:
+	switch choice := r.rand.IntN(12); {
+	case choice < 2 || !o.registered[instance]:
 		o.registered[instance] = true
 		return fmt.Sprintf("register %s id=%s %s", host+" "+pick(r, "web", "web", "web", "db"), id, o.definition(id))
-	case what == 10:
+	case choice == 10:
 		return fmt.Sprintf("reload %s services=%d", host, r.rand.IntN(3))
-	case what == 11 && o.tampers:
+	case choice == 11 && o.tampers:
 		return "tamper " + host
-	case what == 2:
+	case choice == 2:
 		o.registered[instance] = false
 		return "deregister " + instance
-	case what == 3:
+	case choice == 3:
 		return "maintenance " + pick(r, instance, host) + pick(r, " on", " off", " off")
-	case what < 6:
+	case choice < 6:
 		return "turn " + instance + pick(r, " passing", " passing", " warning", " critical", " critical", " silent")
-	case what == 6:
+	case choice == 6:
 		return fmt.Sprintf("check %s %s%s", host, check, pick(r, "", " service="+id, " service="+id))
-	case what == 7:
+	case choice == 7:
 		return fmt.Sprintf("check %s %s service=%s alias=%s", host, check, id, pick(r, "e1", "e2", "e3"))
 	}
 	return fmt.Sprintf("uncheck %s %s", host, check)

@@ -73,24 +73,24 @@ func (r *randomScenario) kinds() []func() string {
 			func() string { return "bounce " + r.host() },
 		},
 		{
-			r.trap,
+			r.triggeredFault,
 			func() string { return "restart all" },
 		},
 		{
-			func() string { return r.member() },
+			func() string { return r.membershipChange() },
 		},
 		{
 			func() string { return "resign " + r.host() },
 			func() string { return "restart all" },
 		},
 	}
-	var on []func() string
+	var enabled []func() string
 	for _, k := range append(all, r.machineKinds()...) {
 		if r.coin() {
-			on = append(on, k...)
+			enabled = append(enabled, k...)
 		}
 	}
-	return on
+	return enabled
 }
 
 // machineKinds returns the kinds for disks, addresses, programs and clocks.
@@ -134,22 +134,22 @@ func (r *randomScenario) jumps() []func() string {
 	}}
 }
 
-// trap draws a fault that waits for an event of a server.
-func (r *randomScenario) trap() string {
-	moment := pick(r,
+// triggeredFault draws a fault that waits for an event of a server.
+func (r *randomScenario) triggeredFault() string {
+	event := pick(r,
 		`says "becomes leader"`, `says "campaigns"`, `says "votes for"`, `says "steps down"`, `says "follows"`,
 		`says "truncates"`, `says "restores snapshot"`, `says "sends snapshot"`, `says "start:"`,
 		`says "uses the configuration"`, `says "snapshot: saved"`)
-	return fmt.Sprintf("when any %s %s it", moment, pick(r, "crash", "crash", "kill", "isolate"))
+	return fmt.Sprintf("when any %s %s it", event, pick(r, "crash", "crash", "kill", "isolate"))
 }
 
-// member first lets a new server join, and the next time lets one leave. After
+// membershipChange first lets a new server join, and the next time lets one leave. After
 // that it only restarts servers that are down.
-func (r *randomScenario) member() string {
+func (r *randomScenario) membershipChange() string {
 	r.changes++
 	switch r.changes {
 	case 1:
-		return fmt.Sprintf("server n%d joins all%s", r.servers+1, r.knobs)
+		return fmt.Sprintf("server n%d joins all%s", r.servers+1, r.serverArgs)
 	case 5:
 		return "leave " + r.host()
 	}

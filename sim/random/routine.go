@@ -15,8 +15,8 @@ func (r *randomScenario) routine() {
 	for i := range n {
 		c.names, c.ids = append(c.names, fmt.Sprintf("n%d", i+1)), append(c.ids, fmt.Sprintf("n%d", i+1))
 	}
-	r.servers, r.knobs = n, pick(r, "", " snapshot=10", " snapshot=40")
-	r.line("servers %d%s", n, r.knobs)
+	r.servers, r.serverArgs = n, pick(r, "", " snapshot=10", " snapshot=40")
+	r.line("servers %d%s", n, r.serverArgs)
 	r.line("agents 2")
 	if r.rand.IntN(4) == 0 { // a delay is a fault, under which some rules judge nothing
 		r.line("network delay=%dms jitter=%dms", r.rand.IntN(3), 1+r.rand.IntN(3))
@@ -27,18 +27,18 @@ func (r *randomScenario) routine() {
 	c.clients = fmt.Sprintf("clients 2 keys=3 think=%dms", pick(r, 100, 500))
 	c.workload = pick(r, "lockers 2 think=500ms ttl=6s", "users 1 think=1s", "services 3 flip=5s")
 	c.startWorkloads()
-	for c.chores = 1; c.chores <= 4; c.chores++ {
+	for c.task = 1; c.task <= 4; c.task++ {
 		if len(c.names) < 3 {
 			c.grow()
 		} else {
-			pick(r, c.handOver, c.restart, c.move, c.loseDisk, c.replace, c.grow, c.shrink, c.shrinkAfterLoss, c.removeByHand,
-				c.hangDisk, c.suspend, c.blackout, c.agentLeaves, c.announce)()
+			pick(r, c.transferLeadership, c.rollingRestart, c.move, c.loseDisk, c.replace, c.grow, c.shrink, c.shrinkAfterLoss, c.removeManually,
+				c.hangDisk, c.suspend, c.blackout, c.agentLeaves, c.fireEvents)()
 		}
 		r.line("expect voters %s within 90s", strings.Join(slices.Sorted(slices.Values(c.ids)), ","))
 		r.line("expect members %d alive within 90s", len(c.names)+2)
 		r.line("wait 1s")
-		r.line("put chore done%d via %s within 1s", c.chores, c.any())
-		r.line("get chore value=done%d mode=%s via %s within 1s", c.chores, pick(r, "default", "consistent"), c.any())
+		r.line("put chore done%d via %s within 1s", c.task, c.anyServer())
+		r.line("get chore value=done%d mode=%s via %s within 1s", c.task, pick(r, "default", "consistent"), c.anyServer())
 	}
 	r.line("quiet 90s")
 }
@@ -47,23 +47,23 @@ func (r *randomScenario) routine() {
 type cluster struct {
 	*randomScenario
 	names, ids []string
-	chores     int    // the number of the one that is being drawn
+	task       int    // the number of the one that is being drawn
 	clients    string // the step that starts the key/value clients
 	workload   string // the step that starts the other workload
 }
 
 func (c *cluster) startWorkloads() { c.line("%s\n%s", c.clients, c.workload) }
 
-func (c *cluster) any() string { return pick(c.randomScenario, c.names...) }
+func (c *cluster) anyServer() string { return pick(c.randomScenario, c.names...) }
 
-// other draws a server other than that one.
-func (c *cluster) other(than string) string {
-	return pick(c.randomScenario, slices.DeleteFunc(slices.Clone(c.names), func(n string) bool { return n == than })...)
+// otherServer draws a server other than that one.
+func (c *cluster) otherServer(except string) string {
+	return pick(c.randomScenario, slices.DeleteFunc(slices.Clone(c.names), func(n string) bool { return n == except })...)
 }
 
-// leader makes some server the leader, and returns it.
-func (c *cluster) leader() string {
-	n := c.any()
+// transferToRandom makes some server the leader, and returns it.
+func (c *cluster) transferToRandom() string {
+	n := c.anyServer()
 	c.line("transfer %s", n)
 	c.line("expect leader %s within 2s", n)
 	return n
@@ -74,23 +74,23 @@ func (c *cluster) drop(name string) {
 	c.names, c.ids = slices.Delete(c.names, i, i+1), slices.Delete(c.ids, i, i+1)
 }
 
-func (c *cluster) pause(longest time.Duration) {
-	c.line("wait %v", c.between(10*time.Millisecond, longest))
+func (c *cluster) pause(maxDuration time.Duration) {
+	c.line("wait %v", c.between(10*time.Millisecond, maxDuration))
 }
 
-// handOver moves the leadership while writes arrive. None of them may be forgotten.
-func (c *cluster) handOver() {
-	from := c.leader()
-	c.line("transfer %s", c.other(from))
+// transferLeadership moves the leadership while writes arrive. None of them may be forgotten.
+func (c *cluster) transferLeadership() {
+	from := c.transferToRandom()
+	c.line("transfer %s", c.otherServer(from))
 	for i := range 4 {
 		c.line("wait %v", c.between(100*time.Microsecond, 2*time.Millisecond))
-		c.line("put during %d.%d via %s outcome=any nowait=1", c.chores, i, pick(c.randomScenario, from, c.any()))
+		c.line("put during %d.%d via %s outcome=any nowait=1", c.task, i, pick(c.randomScenario, from, c.anyServer()))
 	}
 	c.line("expect leader other within 2s")
 	c.line("wait 8s")
 }
 
-func (c *cluster) restart() {
+func (c *cluster) rollingRestart() {
 	for _, n := range c.names {
 		c.line("resign %s", n)
 		c.line("restart %s", n)
@@ -100,20 +100,20 @@ func (c *cluster) restart() {
 }
 
 func (c *cluster) move() {
-	n := c.any()
+	n := c.anyServer()
 	c.line("kill %s", n)
 	c.pause(15 * time.Second)
 	c.line("move %s", n)
 	c.line("restart %s", n)
 	c.line("expect members %d alive within 60s", len(c.names)+2)
-	c.line("put moved %d via %s outcome=any", c.chores, n)
+	c.line("put moved %d via %s outcome=any", c.task, n)
 }
 
 // loseDisk starts a server with an empty disk or an old one, and lets others campaign
 // before it has its log back.
 func (c *cluster) loseDisk() {
-	leader := c.leader()
-	n := c.other(leader)
+	leader := c.transferToRandom()
+	n := c.otherServer(leader)
 	c.line("backup %s", n)
 	c.line("wait 1s")
 	c.line("crash %s", n)
@@ -126,7 +126,7 @@ func (c *cluster) loseDisk() {
 }
 
 func (c *cluster) replace() {
-	n := c.any()
+	n := c.anyServer()
 	i := slices.Index(c.names, n)
 	if c.ids[i] != n {
 		return // once is enough
@@ -144,12 +144,12 @@ func (c *cluster) replace() {
 func (c *cluster) grow() {
 	c.servers++
 	n := fmt.Sprintf("n%d", c.servers)
-	c.line("server %s joins %s%s", n, strings.Join(c.names, ","), c.knobs)
+	c.line("server %s joins %s%s", n, strings.Join(c.names, ","), c.serverArgs)
 	c.names, c.ids = append(c.names, n), append(c.ids, n)
 }
 
 func (c *cluster) shrink() {
-	n := c.any()
+	n := c.anyServer()
 	c.line("leave %s", n)
 	c.line("expect down %s within 20s", n)
 	c.drop(n)
@@ -158,38 +158,38 @@ func (c *cluster) shrink() {
 // shrinkAfterLoss lets a server leave while another has failed. If the rest is no quorum
 // without the two, the failed one must go first.
 func (c *cluster) shrinkAfterLoss() {
-	failed := c.any()
-	n := c.other(failed)
+	failed := c.anyServer()
+	n := c.otherServer(failed)
 	c.line("crash %s", failed)
 	c.line("expect health %s critical within 60s", failed)
 	c.line("leave %s", n)
 	c.line("expect down %s within 20s", n)
-	c.line("put lost %d via %s", c.chores, pick(c.randomScenario, "a1", "a2"))
+	c.line("put lost %d via %s", c.task, pick(c.randomScenario, "a1", "a2"))
 	c.line("restart %s", failed)
 	c.drop(n)
 }
 
-// removeByHand takes a server out that goes on running. It stays out for a while.
-func (c *cluster) removeByHand() {
-	n := c.any()
-	rest := slices.Delete(slices.Clone(c.ids), slices.Index(c.names, n), slices.Index(c.names, n)+1)
-	slices.Sort(rest)
+// removeManually takes a server out that goes on running. It stays out for a while.
+func (c *cluster) removeManually() {
+	n := c.anyServer()
+	remaining := slices.Delete(slices.Clone(c.ids), slices.Index(c.names, n), slices.Index(c.names, n)+1)
+	slices.Sort(remaining)
 	c.line("demote %s", n)
-	c.line("expect voters %s within 3s", strings.Join(rest, ","))
-	c.line("expect voters %s for 10s", strings.Join(rest, ","))
+	c.line("expect voters %s within 3s", strings.Join(remaining, ","))
+	c.line("expect voters %s for 10s", strings.Join(remaining, ","))
 }
 
 func (c *cluster) hangDisk() {
-	n := c.leader()
+	n := c.transferToRandom()
 	c.line("disk %s sync=8s", n)
-	c.line("put hangs %d via %s outcome=any nowait=1", c.chores, n)
+	c.line("put hangs %d via %s outcome=any nowait=1", c.task, n)
 	c.line("expect leader other within 5s")
 	c.line("disk %s sync=200us", n)
 	c.line("wait 17s")
 }
 
 func (c *cluster) suspend() {
-	n := c.leader()
+	n := c.transferToRandom()
 	c.line("pause %s for 3s clock=set", n)
 	c.line("expect leader other within 2s")
 	c.line("wait 3s")
@@ -204,8 +204,8 @@ func (c *cluster) blackout() {
 	c.pause(5 * time.Second)
 	c.line("restart %s,a2", all)
 	c.line("expect leader within 60s")
-	c.line("put replayed %d", c.chores)
-	c.line("expect key replayed %d within 60s", c.chores)
+	c.line("put replayed %d", c.task)
+	c.line("expect key replayed %d within 60s", c.task)
 	c.line("expect health a1 critical within 60s")
 	c.line("expect node a1 for %ds", pick(c.randomScenario, 1, 70))
 	c.line("restart a1")
@@ -216,10 +216,10 @@ func (c *cluster) blackout() {
 // The node stays for as long as any such session lives. Lockers create them on any node
 // and renew them, so they must stop before the node can be expected to go.
 func (c *cluster) agentLeaves() {
-	c.line("session held%d on=a1 ttl=10s checks=none via %s", c.chores, c.any())
+	c.line("session held%d on=a1 ttl=10s checks=none via %s", c.task, c.anyServer())
 	c.line("leave a1")
 	c.line("wait 1s")
-	c.line("expect session held%d for 8s", c.chores)
+	c.line("expect session held%d for 8s", c.task)
 	lockers := strings.HasPrefix(c.workload, "lockers")
 	if lockers {
 		c.line("stop")
@@ -232,10 +232,10 @@ func (c *cluster) agentLeaves() {
 	c.line("expect health a1 passing within 60s")
 }
 
-// announce fires user events at several agents at once.
-func (c *cluster) announce() {
+// fireEvents fires user events at several agents at once.
+func (c *cluster) fireEvents() {
 	for i := range 4 {
-		c.line("fire e%d.%d", c.chores, i)
+		c.line("fire e%d.%d", c.task, i)
 	}
 	c.line("wait 41s")
 }

@@ -9,8 +9,8 @@ import (
 	"praetor/sim/world"
 )
 
-// playRoutine plays the steps that draw generates on a healthy cluster with a workload.
-func playRoutine(t *testing.T, workload string, draw func(*cluster)) {
+// runRoutine plays the steps that draw generates on a healthy cluster with a workload.
+func runRoutine(t *testing.T, workload string, generate func(*cluster)) {
 	t.Helper()
 	c := &cluster{
 		randomScenario: &randomScenario{rand: kernel.Stream(1, "routine test")},
@@ -19,7 +19,7 @@ func playRoutine(t *testing.T, workload string, draw func(*cluster)) {
 	}
 	c.line("servers 3\nagents 2\nexpect health a1 passing\nexpect health a2 passing")
 	c.startWorkloads()
-	draw(c)
+	generate(c)
 	s, err := scenario.Parse("routine", c.text.String())
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func playRoutine(t *testing.T, workload string, draw func(*cluster)) {
 // With this many lockers, some always keep a session alive on the node that leaves.
 func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 	testdepth.SkipIfShort(t, "it simulates 120 lockers")
-	playRoutine(t, "lockers 120 think=1s ttl=6s", func(c *cluster) {
+	runRoutine(t, "lockers 120 think=1s ttl=6s", func(c *cluster) {
 		c.line("wait 2s")
 		c.agentLeaves()
 	})
@@ -40,8 +40,8 @@ func TestAgentLeavesWhileLockersRenewSessionsOnItsNode(t *testing.T) {
 
 // A log is replayed in slices, and the first slice of this one ends while a1 is critical.
 // The leader shows that state before its followers have applied anything.
-func TestBlackoutIsNotJudgedDuringLogReplay(t *testing.T) {
-	playRoutine(t, "kill a1", func(c *cluster) {
+func TestBlackoutWaitsForLogReplay(t *testing.T) {
+	runRoutine(t, "kill a1", func(c *cluster) {
 		c.line("expect health a1 critical within 20s")
 		c.line("clients 4 think=10ms mix=put:1\nwait 5s\nstop")
 		c.line("restart a1\nexpect health a1 passing within 60s")

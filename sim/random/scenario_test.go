@@ -10,9 +10,9 @@ import (
 	"praetor/sim/world"
 )
 
-// TestEverySequenceAndKindIsDrawn: in two thousand seeds each focus comes to all
+// TestEverySequenceAndKindIsGenerated: in two thousand seeds each focus comes to all
 // that it is made of.
-func TestEverySequenceAndKindIsDrawn(t *testing.T) {
+func TestEverySequenceAndKindIsGenerated(t *testing.T) {
 	testdepth.SkipIfShort(t, "it generates thousands of scenarios")
 	want := map[Focus][]string{All: {
 		"bursts ", "crash", "kill", "isolate", "-> n", "fail=sync", "drift=", "snapshot=", "append=1\n", "loss=", "duplicate=",
@@ -43,16 +43,16 @@ func TestEverySequenceAndKindIsDrawn(t *testing.T) {
 	}
 }
 
-// TestRunsFromAMarkComeToAnEnd: what a scenario leaves at its mark recovers.
-func TestRunsFromAMarkComeToAnEnd(t *testing.T) {
+// TestClusterRecoversFromEveryCheckpoint: what a scenario leaves at its mark recovers.
+func TestClusterRecoversFromEveryCheckpoint(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs a scenario for each starting situation")
-	for _, so := range situations() {
-		s, err := scenario.Parse("marked", "strict\n"+strings.Join(so.lines, "\n")+"\nat 1s crash leader\nat 5s recover quorum\nprogress\nrecover all\nprogress\nquiet 30s")
+	for _, cp := range checkpoints() {
+		s, err := scenario.Parse("marked", "strict\n"+strings.Join(cp.lines, "\n")+"\nat 1s crash leader\nat 5s recover quorum\nprogress\nrecover all\nprogress\nquiet 30s")
 		if err != nil {
 			t.Fatal(err)
 		}
 		if r, err := world.Play(s, world.Options{Seed: 2}); err != nil || r.Failure != nil {
-			t.Errorf("%s: %v %v", so.name, err, r.Failure)
+			t.Errorf("%s: %v %v", cp.name, err, r.Failure)
 		}
 	}
 }

@@ -10,82 +10,82 @@ import (
 // sequence is a series of faults that is designed to hit a weak place of a
 // protocol. The times, and the servers that are hit, are drawn.
 type sequence struct {
-	aims      []Focus // the focuses that use it, besides All
-	draw      func(r *randomScenario, t time.Duration) (end time.Duration)
-	snapshots bool // it is of use only if snapshots are frequent
+	focuses        []Focus // the focuses that use it, besides All
+	generate       func(r *randomScenario, t time.Duration) (end time.Duration)
+	needsSnapshots bool // it is of use only if snapshots are frequent
 }
 
 var sequences = []sequence{
-	{[]Focus{Raft, KV, Locks}, (*randomScenario).newLeadersFall, false},
-	{[]Focus{Raft}, (*randomScenario).leadersInTurn, false},
-	{[]Focus{Raft, KV, Locks}, (*randomScenario).leaderWithFew, false},
+	{[]Focus{Raft, KV, Locks}, (*randomScenario).crashNewLeaders, false},
+	{[]Focus{Raft}, (*randomScenario).figure8, false},
+	{[]Focus{Raft, KV, Locks}, (*randomScenario).leaderInMinority, false},
 	{[]Focus{Raft, KV, Locks}, (*randomScenario).lateMessages, false},
-	{[]Focus{Raft}, (*randomScenario).votersFall, false},
+	{[]Focus{Raft}, (*randomScenario).crashAfterVote, false},
 	{[]Focus{Raft, KV}, (*randomScenario).slowDisks, false},
-	{[]Focus{KV, Locks}, (*randomScenario).leaseRunsOut, false},
-	{[]Focus{Raft, KV, Locks}, (*randomScenario).voterComesBack, false},
-	{[]Focus{KV, Locks}, (*randomScenario).votesAtTheEndOfALease, false},
-	{[]Focus{Raft, KV}, (*randomScenario).followerLags, true},
-	{[]Focus{Raft, SWIM, Catalog}, (*randomScenario).cutOneByOne, false},
-	{[]Focus{Raft, Catalog, Locks}, (*randomScenario).membersChange, false},
-	{[]Focus{Raft, KV, Locks}, (*randomScenario).officeIsHandedOver, false},
-	{[]Focus{KV}, (*randomScenario).heirWrites, false},
-	{[]Focus{Raft}, (*randomScenario).startIsHard, false},
+	{[]Focus{KV, Locks}, (*randomScenario).expireLeases, false},
+	{[]Focus{Raft, KV, Locks}, (*randomScenario).restartVotersDuringLease, false},
+	{[]Focus{KV, Locks}, (*randomScenario).voteAtLeaseExpiry, false},
+	{[]Focus{Raft, KV}, (*randomScenario).lagFollower, true},
+	{[]Focus{Raft, SWIM, Catalog}, (*randomScenario).partitionLinks, false},
+	{[]Focus{Raft, Catalog, Locks}, (*randomScenario).changeMembership, false},
+	{[]Focus{Raft, KV, Locks}, (*randomScenario).transferDuringPartition, false},
+	{[]Focus{KV}, (*randomScenario).unconfirmedTransfers, false},
+	{[]Focus{Raft}, (*randomScenario).crashDuringStartup, false},
 	{[]Focus{SWIM, Catalog, Locks}, (*randomScenario).flaps, false},
-	{[]Focus{Raft}, (*randomScenario).tailsDiffer, false},
-	{[]Focus{KV, Locks}, (*randomScenario).leadersPause, false},
-	{[]Focus{Raft, KV}, (*randomScenario).partsComeTwice, true},
+	{[]Focus{Raft}, (*randomScenario).divergeLogs, false},
+	{[]Focus{KV, Locks}, (*randomScenario).pauseLeaders, false},
+	{[]Focus{Raft, KV}, (*randomScenario).duplicateChunks, true},
 	{[]Focus{Raft, KV, Locks}, (*randomScenario).calmTransfers, false},
-	{[]Focus{Raft, Catalog}, (*randomScenario).emptyMachineComesBack, false},
+	{[]Focus{Raft, Catalog}, (*randomScenario).rejoinWithEmptyDisk, false},
 }
 
 // sequences adds one sequence after the other until the period of the faults is
 // over.
 func (r *randomScenario) sequences() {
-	var fit []sequence
-	for _, p := range sequences {
-		aimed := r.focus == All || r.focus == Stores && slices.Contains(p.aims, KV) || slices.Contains(p.aims, r.focus)
-		if aimed && (!p.snapshots || strings.Contains(r.knobs, "snapshot=")) {
-			fit = append(fit, p)
+	var eligible []sequence
+	for _, seq := range sequences {
+		matches := r.focus == All || r.focus == Stores && slices.Contains(seq.focuses, KV) || slices.Contains(seq.focuses, r.focus)
+		if matches && (!seq.needsSnapshots || strings.Contains(r.serverArgs, "snapshot=")) {
+			eligible = append(eligible, seq)
 		}
 	}
-	p := pick(r, fit...)
+	seq := pick(r, eligible...)
 	for t := faultsBegin; t < faultsEnd; {
-		t = p.draw(r, t)
+		t = seq.generate(r, t)
 		if r.rand.IntN(4) == 0 {
-			p = pick(r, fit...)
+			seq = pick(r, eligible...)
 		}
 	}
 }
 
-// newLeadersFall stops each new leader soon after its election, again and
+// crashNewLeaders stops each new leader soon after its election, again and
 // again, so that its entries are on some servers and not on others.
-func (r *randomScenario) newLeadersFall(t time.Duration) time.Duration {
+func (r *randomScenario) crashNewLeaders(t time.Duration) time.Duration {
 	delay := r.between(100*time.Microsecond, 100*time.Millisecond)
-	how := pick(r, "crash", "kill", "isolate")
+	verb := pick(r, "crash", "kill", "isolate")
 	for range 2 + r.rand.IntN(4) {
-		r.at(t, `when any leads, after %v: %s it`, delay, how)
+		r.at(t, `when any leads, after %v: %s it`, delay, verb)
 		t += r.between(300*time.Millisecond, 2*time.Second)
 		r.at(t, "%s", pick(r, "restart all", "restart longest"))
-		if how == "isolate" || r.coin() {
+		if verb == "isolate" || r.coin() {
 			r.at(t, "heal")
 		}
 	}
 	return t
 }
 
-// leadersInTurn plays figure 8 of the Raft paper. Two leaders, one after the
+// figure8 plays figure 8 of the Raft paper. Two leaders, one after the
 // other, append an entry that no other server gets, and crash. Then the first
 // one returns, leads again, replicates its old entry, and crashes as soon as it
 // has committed something. If it committed the old entry by counting replicas,
 // the second leader can now return and overwrite a committed entry.
-func (r *randomScenario) leadersInTurn(t time.Duration) time.Duration {
+func (r *randomScenario) figure8(t time.Duration) time.Duration {
 	gap := r.between(800*time.Millisecond, 2*time.Second)
-	fall := r.between(5*time.Millisecond, 100*time.Millisecond)
+	crashDelay := r.between(5*time.Millisecond, 100*time.Millisecond)
 	r.at(t, "crash leader")
-	for _, moment := range []string{"leads", "leads", "leads, it commits"} {
-		r.at(t, "when any %s: isolate it", moment)
-		r.at(t, "when any %s, after %v: crash it", moment, fall)
+	for _, event := range []string{"leads", "leads", "leads, it commits"} {
+		r.at(t, "when any %s: isolate it", event)
+		r.at(t, "when any %s, after %v: crash it", event, crashDelay)
 		t += gap
 		r.at(t, "heal")
 		r.at(t, "restart longest")
@@ -95,9 +95,9 @@ func (r *randomScenario) leadersInTurn(t time.Duration) time.Duration {
 	return t + gap
 }
 
-// leaderWithFew leaves the leader with a minority. It appends entries that
+// leaderInMinority leaves the leader with a minority. It appends entries that
 // cannot be committed, while the others elect another leader.
-func (r *randomScenario) leaderWithFew(t time.Duration) time.Duration {
+func (r *randomScenario) leaderInMinority(t time.Duration) time.Duration {
 	if r.coin() {
 		r.at(t, "when any yields, after %v: %s it", r.between(time.Millisecond, 100*time.Millisecond), pick(r, "crash", "kill"))
 	}
@@ -135,14 +135,14 @@ func (r *randomScenario) lateMessages(t time.Duration) time.Duration {
 	return t + r.between(10*time.Millisecond, time.Second)
 }
 
-// votersFall crashes servers right after they voted and restarts them at once,
+// crashAfterVote crashes servers right after they voted and restarts them at once,
 // while other candidates still ask for votes.
-func (r *randomScenario) votersFall(t time.Duration) time.Duration {
-	down := r.between(time.Millisecond, 50*time.Millisecond)
+func (r *randomScenario) crashAfterVote(t time.Duration) time.Duration {
+	downtime := r.between(time.Millisecond, 50*time.Millisecond)
 	for range 2 + r.rand.IntN(5) {
-		at := r.between(50*time.Microsecond, 20*time.Millisecond)
-		r.at(t, "when any votes, after %v: crash it", at)
-		r.at(t, "when any votes, after %v: restart it", at+down)
+		delay := r.between(50*time.Microsecond, 20*time.Millisecond)
+		r.at(t, "when any votes, after %v: crash it", delay)
+		r.at(t, "when any votes, after %v: restart it", delay+downtime)
 		r.at(t, "%s", pick(r, "kill leader", "crash leader", "isolate leader"))
 		t += r.between(300*time.Millisecond, 1500*time.Millisecond)
 		r.at(t, "heal")
@@ -164,11 +164,11 @@ func (r *randomScenario) slowDisks(t time.Duration) time.Duration {
 	return t + r.between(10*time.Millisecond, time.Second)
 }
 
-// leaseRunsOut isolates leaders again and again while clients read and write
+// expireLeases isolates leaders again and again while clients read and write
 // one key as fast as they can. If a lease lasts a little too long, the old
 // leader answers reads while the next one writes. The acknowledgements that
 // extend a lease may be on their way for longer than the lease lasts.
-func (r *randomScenario) leaseRunsOut(t time.Duration) time.Duration {
+func (r *randomScenario) expireLeases(t time.Duration) time.Duration {
 	r.at(t, "clients 3 keys=1 think=5ms")
 	for range 4 + r.rand.IntN(4) {
 		t += r.between(200*time.Millisecond, time.Second)
@@ -186,12 +186,12 @@ func (r *randomScenario) leaseRunsOut(t time.Duration) time.Duration {
 	return t
 }
 
-// voterComesBack isolates a leader while its lease is valid. Another server,
+// restartVotersDuringLease isolates a leader while its lease is valid. Another server,
 // which has not heard from the leader for long, keeps asking for the votes of
 // the servers that granted the lease. They must not vote before the lease has
 // ended, even if their clocks are fast or they have restarted. No client writes
 // meanwhile, or the candidate's log would be too old to win.
-func (r *randomScenario) voterComesBack(t time.Duration) time.Duration {
+func (r *randomScenario) restartVotersDuringLease(t time.Duration) time.Duration {
 	r.at(t, "stop")
 	for range 2 + r.rand.IntN(3) {
 		n := r.rand.Perm(r.servers)
@@ -216,8 +216,8 @@ func (r *randomScenario) voterComesBack(t time.Duration) time.Duration {
 	return t
 }
 
-// cutOneByOne cuts links one by one, and heals them in another order.
-func (r *randomScenario) cutOneByOne(t time.Duration) time.Duration {
+// partitionLinks cuts links one by one, and heals them in another order.
+func (r *randomScenario) partitionLinks(t time.Duration) time.Duration {
 	arrow := pick(r, "", "-> ")
 	var pairs []string
 	for range 2 + r.rand.IntN(2*r.servers) {
@@ -234,11 +234,11 @@ func (r *randomScenario) cutOneByOne(t time.Duration) time.Duration {
 	return t
 }
 
-// membersChange adds and removes servers, and stops leaders during the change.
-func (r *randomScenario) membersChange(t time.Duration) time.Duration {
+// changeMembership adds and removes servers, and stops leaders during the change.
+func (r *randomScenario) changeMembership(t time.Duration) time.Duration {
 	if r.changes == 0 {
 		r.changes = 1
-		r.at(t, "server n%d joins all%s", r.servers+1, r.knobs)
+		r.at(t, "server n%d joins all%s", r.servers+1, r.serverArgs)
 	} else if r.changes == 1 {
 		r.changes = 2
 		r.at(t, "leave %s", r.host())
@@ -253,9 +253,9 @@ func (r *randomScenario) membersChange(t time.Duration) time.Duration {
 	return t
 }
 
-// officeIsHandedOver lets a leader hand over while it is cut off from some
+// transferDuringPartition lets a leader hand over while it is cut off from some
 // servers.
-func (r *randomScenario) officeIsHandedOver(t time.Duration) time.Duration {
+func (r *randomScenario) transferDuringPartition(t time.Duration) time.Duration {
 	if r.coin() {
 		r.at(t, "cut leader %s%s", pick(r, "", "-> "), r.server())
 		t += r.between(time.Millisecond, 300*time.Millisecond)
@@ -284,14 +284,14 @@ func (r *randomScenario) calmTransfers(t time.Duration) time.Duration {
 	return t + 8*time.Second
 }
 
-// heirWrites lets leaders hand over without learning that it worked. As soon as
+// unconfirmedTransfers lets leaders hand over without learning that it worked. As soon as
 // a leader has told its successor, messages to the old leader are cut off or
 // delayed. Clients read and write one key meanwhile.
-func (r *randomScenario) heirWrites(t time.Duration) time.Duration {
+func (r *randomScenario) unconfirmedTransfers(t time.Duration) time.Duration {
 	r.at(t, "clients 3 keys=1 think=5ms")
 	for range 2 + r.rand.IntN(4) {
-		late := pick(r, "cut all -> it", "cut all -> it", fmt.Sprintf("clog all -> it for %v", r.between(10*time.Millisecond, 200*time.Millisecond)))
-		r.at(t, `when any says "transfers the leadership", after %v: %s`, r.between(50*time.Microsecond, 2*time.Millisecond), late)
+		step := pick(r, "cut all -> it", "cut all -> it", fmt.Sprintf("clog all -> it for %v", r.between(10*time.Millisecond, 200*time.Millisecond)))
+		r.at(t, `when any says "transfers the leadership", after %v: %s`, r.between(50*time.Microsecond, 2*time.Millisecond), step)
 		t += r.between(50*time.Millisecond, 500*time.Millisecond)
 		r.at(t, "resign leader")
 		t += r.between(500*time.Millisecond, 2*time.Second)
@@ -302,8 +302,8 @@ func (r *randomScenario) heirWrites(t time.Duration) time.Duration {
 	return t
 }
 
-// startIsHard crashes servers again while they start.
-func (r *randomScenario) startIsHard(t time.Duration) time.Duration {
+// crashDuringStartup crashes servers again while they start.
+func (r *randomScenario) crashDuringStartup(t time.Duration) time.Duration {
 	r.at(t, "crash %s", pick(r, "all", r.host()))
 	for range 1 + r.rand.IntN(4) {
 		r.at(t, "when any starts, after %v: crash it", r.between(50*time.Microsecond, 300*time.Millisecond))
@@ -329,10 +329,10 @@ func (r *randomScenario) flaps(t time.Duration) time.Duration {
 	return t
 }
 
-// tailsDiffer gives a leader a log whose last entries no other server has. When
+// divergeLogs gives a leader a log whose last entries no other server has. When
 // it returns, the new leader has lost its connection to it, and begins to
 // compare the two logs far before the place where they differ.
-func (r *randomScenario) tailsDiffer(t time.Duration) time.Duration {
+func (r *randomScenario) divergeLogs(t time.Duration) time.Duration {
 	r.at(t, "clients 2 keys=2 think=20ms")
 	r.at(t, "isolate leader")
 	r.at(t, "when any yields, after %v: %s it", r.between(time.Millisecond, 20*time.Millisecond), pick(r, "crash", "kill"))
@@ -347,9 +347,9 @@ func (r *randomScenario) tailsDiffer(t time.Duration) time.Duration {
 	return t
 }
 
-// leadersPause pauses leaders for about as long as their lease lasts, while
+// pauseLeaders pauses leaders for about as long as their lease lasts, while
 // clients read and write one key.
-func (r *randomScenario) leadersPause(t time.Duration) time.Duration {
+func (r *randomScenario) pauseLeaders(t time.Duration) time.Duration {
 	r.at(t, "clients 3 keys=1 think=10ms")
 	for range 2 + r.rand.IntN(6) {
 		r.at(t, "pause leader for %v", r.between(100*time.Millisecond, 2*time.Second))
@@ -358,7 +358,7 @@ func (r *randomScenario) leadersPause(t time.Duration) time.Duration {
 	return t
 }
 
-// emptyMachineComesBack empties the disk of a server, which then returns with
+// rejoinWithEmptyDisk empties the disk of a server, which then returns with
 // its old name and its old ID, as a configuration file may set them. The server
 // has forgotten its promises, so an operator must remove it from the cluster
 // while it is down. "wipe if=out" does nothing until the removal is committed,
@@ -368,9 +368,9 @@ func (r *randomScenario) leadersPause(t time.Duration) time.Duration {
 // seven. If it came late, it could remove a server from the quorum that has
 // recovered by then. So the sequence is used only early in the period of the
 // faults.
-func (r *randomScenario) emptyMachineComesBack(t time.Duration) time.Duration {
+func (r *randomScenario) rejoinWithEmptyDisk(t time.Duration) time.Duration {
 	if t > faultsEnd-18*time.Second || r.changes > 1 { // a server that has left does not return, and the quorum might be lost
-		return r.startIsHard(t)
+		return r.crashDuringStartup(t)
 	}
 	r.changes += 2 // no other server joins, leaves or loses its disk
 	n := r.server()

@@ -9,9 +9,9 @@ import (
 // The sequences in this file test the leader's snapshots. They need a cluster
 // that takes snapshots often.
 
-// followerLags isolates a follower until it needs a snapshot, and lets
+// lagFollower isolates a follower until it needs a snapshot, and lets
 // something fail while the snapshot is sent.
-func (r *randomScenario) followerLags(t time.Duration) time.Duration {
+func (r *randomScenario) lagFollower(t time.Duration) time.Duration {
 	n := r.server()
 	r.at(t, pick(r, "isolate %s", "crash %s"), n)
 	t += r.between(500*time.Millisecond, 4*time.Second)
@@ -42,9 +42,9 @@ func (r *randomScenario) followerLags(t time.Duration) time.Duration {
 	return t
 }
 
-// partsComeTwice delays the parts of a snapshot until they are sent again, and
+// duplicateChunks delays the parts of a snapshot until they are sent again, and
 // then lets all of them arrive.
-func (r *randomScenario) partsComeTwice(t time.Duration) time.Duration {
+func (r *randomScenario) duplicateChunks(t time.Duration) time.Duration {
 	n := r.server()
 	r.at(t, "clients 2 keys=8 think=20ms size=2000 mix=put:1")
 	r.at(t, "isolate %s", n)
@@ -55,11 +55,11 @@ func (r *randomScenario) partsComeTwice(t time.Duration) time.Duration {
 	return t + r.between(time.Second, 4*time.Second)
 }
 
-// overtakenSnapshots draws a run in which a follower receives the leader's snapshot
+// racingSnapshots draws a run in which a follower receives the leader's snapshot
 // while it writes its own, again and again. Its disk is slow, so it is always writing
 // one. Then it misses a few entries, and a server that has already compacted them takes
 // over. Now and then, both snapshots complete in one burst of events.
-func (r *randomScenario) overtakenSnapshots() {
+func (r *randomScenario) racingSnapshots() {
 	r.line("bursts 10ms")
 	r.line("servers 3 snapshot=%d", 2+r.rand.IntN(3))
 	r.line("expect voters n1,n2,n3")

@@ -15,8 +15,8 @@ type condition struct {
 	syntax
 }
 
-// ofExpect are the options that every expectation has.
-const ofExpect = "[within D] [for D] [on HOSTS|majority]"
+// expectOptions are the options that every expectation has.
+const expectOptions = "[within D] [for D] [on HOSTS|majority]"
 
 var conditions = []condition{
 	{usage: "leader [HOST|other]", about: "a majority knows it; other: than the last time"},
@@ -42,14 +42,14 @@ var conditions = []condition{
 
 func init() {
 	for i := range conditions {
-		conditions[i].syntax = parseSyntax(conditions[i].usage + " " + ofExpect)
+		conditions[i].syntax = parseSyntax(conditions[i].usage + " " + expectOptions)
 	}
 }
 
 // ExpectUsage returns the syntax of the step expect.
 func ExpectUsage() string {
 	var s strings.Builder
-	s.WriteString("expect WHAT " + ofExpect + "\n" +
+	s.WriteString("expect WHAT " + expectOptions + "\n" +
 		"      It waits for up to 10s, or as long as within says; for: it must be so all\n" +
 		"      the time. All servers that run must say so (members, queues: all agents),\n" +
 		"      or those that on names, or a majority. WHAT is\n")
@@ -59,8 +59,8 @@ func ExpectUsage() string {
 	return strings.TrimSuffix(s.String(), "\n")
 }
 
-// expected finds the condition that the words after "expect" begin with.
-func expected(words []string) (*condition, error) {
+// findCondition finds the condition that the words after "expect" begin with.
+func findCondition(words []string) (*condition, error) {
 	var names []string
 	for i := range conditions {
 		name := conditions[i].name()
@@ -69,11 +69,11 @@ func expected(words []string) (*condition, error) {
 		}
 		names = append(names, strings.Join(name, " "))
 	}
-	what := strings.Join(words[:min(len(words), 1)], " ")
-	if what == "no" {
-		what = strings.Join(words[:min(len(words), 2)], " ")
+	unknown := strings.Join(words[:min(len(words), 1)], " ")
+	if unknown == "no" {
+		unknown = strings.Join(words[:min(len(words), 2)], " ")
 	}
-	return nil, fmt.Errorf("nobody can expect %q%s; it is one of %s", what, spelling.DidYouMean(what, names, nil), strings.Join(names, ", "))
+	return nil, fmt.Errorf("nobody can expect %q%s; it is one of %s", unknown, spelling.DidYouMean(unknown, names, nil), strings.Join(names, ", "))
 }
 
 // name returns the words that all expectations of this kind begin with.

@@ -16,7 +16,7 @@ var roles = []string{"all", "servers", "agents", "leader", "follower", "follower
 // ever starts. So a misspelt name is found before the run begins, and not when it
 // gets there.
 func (s *Scenario) checkHosts() error {
-	known := append(slices.Clone(roles), s.started()...)
+	known := append(slices.Clone(roles), s.hostNames()...)
 	for _, st := range s.Steps {
 		if err := st.checkHosts(known); err != nil {
 			return fmt.Errorf("sim: %s, line %d: %q: %w", s.Name, st.Line, st.Text, err)
@@ -25,15 +25,15 @@ func (s *Scenario) checkHosts() error {
 	return nil
 }
 
-// started returns the names of all hosts and datacenters that the steps start,
+// hostNames returns the names of all hosts and datacenters that the steps start,
 // and some more: servers are numbered together with the agents before them.
-func (s *Scenario) started() (names []string) {
+func (s *Scenario) hostNames() (names []string) {
 	total := 0
 	for _, st := range s.Steps {
 		if st.Trap != nil {
 			st = st.Trap.Step
 		}
-		switch n := count(st); st.Verb {
+		switch n := hostCount(st); st.Verb {
 		case "server", "agent":
 			names = append(names, st.Args[0])
 			total++
@@ -54,8 +54,8 @@ func (s *Scenario) started() (names []string) {
 	return names
 }
 
-// count returns how many hosts a step starts, at most as many as a step may.
-func count(st Step) int {
+// hostCount returns how many hosts a step starts, at most as many as a step may.
+func hostCount(st Step) int {
 	if len(st.Args) == 0 {
 		return 0
 	}

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestTheReferenceIsComplete: the page shows the syntax of every step, and has every
+// TestReferenceIsComplete: the page shows the syntax of every step, and has every
 // step, expectation and event in an example. The tests of package docs run the examples.
-func TestTheReferenceIsComplete(t *testing.T) {
+func TestReferenceIsComplete(t *testing.T) {
 	const file = "docs/reference/scenario.md"
 	text, err := os.ReadFile("../../" + file)
 	if err != nil {
@@ -35,7 +35,7 @@ func TestTheReferenceIsComplete(t *testing.T) {
 			t.Fatalf("%s does not run its example %s (%v)", file, m[1], err)
 		}
 		for _, st := range s.Steps {
-			missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(uses(st), name) })
+			missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(featuresOf(st), name) })
 		}
 	}
 	if len(missing) > 0 {
@@ -43,12 +43,12 @@ func TestTheReferenceIsComplete(t *testing.T) {
 	}
 }
 
-// uses returns the parts of the language that a step uses.
-func uses(st Step) []string {
+// featuresOf returns the parts of the language that a step uses.
+func featuresOf(st Step) []string {
 	parts := []string{st.Verb}
 	switch st.Verb {
 	case "expect":
-		c, _ := expected(st.Args)
+		c, _ := findCondition(st.Args)
 		parts = append(parts, "expect "+c.usage)
 	case "when":
 		for _, c := range st.Trap.Conditions {

@@ -122,7 +122,7 @@ func (st Step) parse(words []string) (Step, error) {
 			return st, fmt.Errorf("it is: %s", whenUsage)
 		}
 		var err error
-		st.Trap, err = st.parseTrap()
+		st.Trap, err = st.parseTrigger()
 		return st, err
 	}
 	v, ok := verbs[st.Verb]
@@ -131,14 +131,14 @@ func (st Step) parse(words []string) (Step, error) {
 	}
 	syntax, usage := syntaxes[st.Verb], v.usage
 	if st.Verb == "expect" {
-		c, err := expected(words)
+		c, err := findCondition(words)
 		if err != nil {
 			return st, err
 		}
-		syntax, usage = &c.syntax, "expect "+c.usage+" "+ofExpect
+		syntax, usage = &c.syntax, "expect "+c.usage+" "+expectOptions
 	}
 	var err error
-	if st.Args, st.Named, err = syntax.read(words); err != nil {
+	if st.Args, st.Named, err = syntax.parse(words); err != nil {
 		return st, fmt.Errorf("%w\nit is: %s", err, usage)
 	}
 	if st.Verb == "expect" && st.Named["within"] != "" && st.Named["for"] != "" {
@@ -150,7 +150,7 @@ func (st Step) parse(words []string) (Step, error) {
 // syntax returns what the step may consist of.
 func (st Step) syntax() *syntax {
 	if st.Verb == "expect" {
-		c, _ := expected(st.Args) // parse has found it
+		c, _ := findCondition(st.Args) // parse has found it
 		return &c.syntax
 	}
 	return syntaxes[st.Verb]

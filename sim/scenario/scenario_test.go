@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAMistakeIsNamedWithTheNearestWord(t *testing.T) {
+func TestParseErrorsSuggestClosestWord(t *testing.T) {
 	for text, want := range map[string]string{
 		"serers 3":                         `there is no step "serers", did you mean "servers"?`,
 		"when any leeds: heal":             `a server never "leeds", did you mean "leads"?`,
@@ -29,7 +29,7 @@ func TestAMistakeIsNamedWithTheNearestWord(t *testing.T) {
 	}
 }
 
-func TestTheHelpFitsATerminal(t *testing.T) {
+func TestUsageFitsIn80Columns(t *testing.T) {
 	for line := range strings.Lines(Usage()) {
 		if len(strings.TrimSuffix(line, "\n")) > 80 {
 			t.Errorf("%d characters: %s", len(line), line)

@@ -19,11 +19,11 @@ import (
 // has one argument, the option mode with three values, and the option via, which
 // is written as two words. A word in capitals stands for a value; see placeholders.
 type syntax struct {
-	args    []value
-	least   int // how many of the arguments are needed
-	options map[string]value
-	arrow   bool // "->" may stand between two hosts
-	more    bool // the last argument may have several words
+	args     []value
+	minArgs  int // how many of the arguments are needed
+	options  map[string]value
+	arrow    bool // "->" may stand between two hosts
+	variadic bool // the last argument may have several words
 }
 
 // value is what may stand in one place: one of several words or placeholders.
@@ -32,8 +32,8 @@ type value []string
 // placeholders says what the words in capitals stand for, for those that are
 // checked before a run begins. All others may be any text.
 var placeholders = map[string]struct {
-	what string
-	ok   func(string) bool
+	description string
+	valid       func(string) bool
 }{
 	"N":     {"a number", isNumber},
 	"BYTES": {"a number of bytes", isNumber},
@@ -55,9 +55,9 @@ func isPercentage(s string) bool {
 	return ok && err == nil && f >= 0 && f <= 100
 }
 
-// joiners are the words that give a name to the next word: "within 5s" is the
+// keywords are the words that give a name to the next word: "within 5s" is the
 // option within. Each is one only in steps whose usage has it.
-var joiners = []string{"via", "within", "for", "by", "joins", "in", "on"}
+var keywords = []string{"via", "within", "for", "by", "joins", "in", "on"}
 
 // parseSyntax reads a usage without its verb.
 func parseSyntax(usage string) syntax {
@@ -75,14 +75,14 @@ func parseSyntax(usage string) syntax {
 			for name := range strings.SplitSeq(names, "|") {
 				s.options[name] = strings.Split(kind, "|")
 			}
-		case slices.Contains(joiners, w):
+		case slices.Contains(keywords, w):
 			i++
 			s.options[w] = strings.Split(strings.Trim(words[i], "[]"), "|")
 		default:
-			w, s.more = strings.CutSuffix(w, "...")
+			w, s.variadic = strings.CutSuffix(w, "...")
 			s.args = append(s.args, strings.Split(w, "|"))
 			if !optional {
-				s.least++
+				s.minArgs++
 			}
 		}
 		if strings.HasSuffix(words[i], "]") {
@@ -92,24 +92,24 @@ func parseSyntax(usage string) syntax {
 	return s
 }
 
-// read sorts the words of a step into arguments and options, and checks them.
-func (s *syntax) read(words []string) (args []string, named map[string]string, err error) {
+// parse sorts the words of a step into arguments and options, and checks them.
+func (s *syntax) parse(words []string) (args []string, named map[string]string, err error) {
 	named = map[string]string{}
-	if s.more { // a sentence, whose "in" is no option
+	if s.variadic { // a sentence, whose "in" is no option
 		return words, named, s.checkArgs(words)
 	}
 	for ; len(words) > 0; words = words[1:] {
 		w := words[0]
-		key, text, pair := strings.Cut(w, "=")
+		key, text, hasEquals := strings.Cut(w, "=")
 		_, known := s.options[w]
 		switch {
 		case w == "->" && s.arrow, w == "oneway=1" && s.arrow:
 			named["oneway"] = "1"
 			continue
-		case known && slices.Contains(joiners, w) && len(words) > 1:
+		case known && slices.Contains(keywords, w) && len(words) > 1:
 			words = words[1:]
 			key, text = w, words[0]
-		case !pair || key == "":
+		case !hasEquals || key == "":
 			args = append(args, w)
 			continue
 		}
@@ -120,7 +120,7 @@ func (s *syntax) read(words []string) (args []string, named map[string]string, e
 		if err := v.check(text); err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", key, err)
 		}
-		if old, twice := named[key]; twice && old != text {
+		if old, repeated := named[key]; repeated && old != text {
 			return nil, nil, fmt.Errorf("%s is given twice, as %s and as %s", key, old, text)
 		}
 		named[key] = text
@@ -129,17 +129,17 @@ func (s *syntax) read(words []string) (args []string, named map[string]string, e
 }
 
 func (s *syntax) checkArgs(args []string) error {
-	if len(args) < s.least {
+	if len(args) < s.minArgs {
 		return fmt.Errorf("%s is missing", strings.Join(s.args[len(args)], "|"))
 	}
 	for i, a := range args {
-		if i >= len(s.args) && s.more {
+		if i >= len(s.args) && s.variadic {
 			return nil
 		}
 		if i >= len(s.args) {
 			for _, word := range args { // perhaps a "witin" was taken for an argument
-				if meant := spelling.DidYouMean(word, s.optionNames(), nil); meant != "" {
-					return fmt.Errorf("there is no option %q%s", word, meant)
+				if suggestion := spelling.DidYouMean(word, s.optionNames(), nil); suggestion != "" {
+					return fmt.Errorf("there is no option %q%s", word, suggestion)
 				}
 			}
 			return fmt.Errorf("%q is one word too many", a)
@@ -161,10 +161,10 @@ func (v value) check(word string) error {
 		switch {
 		case k != strings.ToUpper(k) || k == "1":
 			words = append(words, k)
-		case !checked || p.ok(word):
+		case !checked || p.valid(word):
 			return nil
 		default:
-			kinds = append(kinds, p.what)
+			kinds = append(kinds, p.description)
 		}
 	}
 	if slices.Contains(words, word) {

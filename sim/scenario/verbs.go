@@ -28,13 +28,13 @@ const (
 
 // Arguments that several steps share.
 const (
-	ofLinks   = "[delay=D] [jitter=D] [bandwidth=BYTES] [loss|burst|duplicate|reorder|tail|flip|garble|reset=P%]"
-	onePacket = "HOST -> HOST KIND [#N]"
-	ofServer  = "[expect=N] [bootstrap=1] [snapshot=N] [append=BYTES]"
-	ofClient  = "[via HOST] [dc=DATACENTER] [within D] " + outcome
-	ofLocker  = "[via HOST] [within D] " + outcome
-	outcome   = "[outcome=ok|unmet|refused|unknown|any] [nowait=1]"
-	readMode  = "[mode=default|consistent|stale]"
+	linkOptions   = "[delay=D] [jitter=D] [bandwidth=BYTES] [loss|burst|duplicate|reorder|tail|flip|garble|reset=P%]"
+	packetArgs    = "HOST -> HOST KIND [#N]"
+	serverOptions = "[expect=N] [bootstrap=1] [snapshot=N] [append=BYTES]"
+	clientOptions = "[via HOST] [dc=DATACENTER] [within D] " + outcome
+	lockOptions   = "[via HOST] [within D] " + outcome
+	outcome       = "[outcome=ok|unmet|refused|unknown|any] [nowait=1]"
+	readMode      = "[mode=default|consistent|stale]"
 )
 
 const whenUsage = `when COND[, COND...][, after D]: STEP, where COND is HOST|any|it and one of
@@ -50,8 +50,8 @@ const whenUsage = `when COND[, COND...][, after D]: STEP, where COND is HOST|any
 // table lists all verbs, by topic.
 var table = []verb{
 	// Hosts, and the agents on them.
-	{"servers N " + ofServer, "servers n1, n2 ..., which form a cluster once all of them are there; expect=0: they do not", shown},
-	{"server NAME [joins HOSTS] " + ofServer, "snapshot: take one after N entries; append: the most bytes of entries in a message", shown},
+	{"servers N " + serverOptions, "servers n1, n2 ..., which form a cluster once all of them are there; expect=0: they do not", shown},
+	{"server NAME [joins HOSTS] " + serverOptions, "snapshot: take one after N entries; append: the most bytes of entries in a message", shown},
 	{"agents N [joins HOSTS]", "client agents a1, a2 ...; they join the servers", shown},
 	{"agent NAME [joins HOSTS]", "starts one client agent", shown},
 	{"group N", "the next steps are about another cluster", quiet},
@@ -64,8 +64,8 @@ var table = []verb{
 	{"transfer HOST", "an operator hands the leadership to it", shown},
 
 	// The network.
-	{"network " + ofLinks, "sets the quality of all links; bandwidth: bytes a second", shown},
-	{"link HOSTS [->] HOSTS " + ofLinks, "sets the quality of the links between these hosts", shown},
+	{"network " + linkOptions, "sets the quality of all links; bandwidth: bytes a second", shown},
+	{"link HOSTS [->] HOSTS " + linkOptions, "sets the quality of the links between these hosts", shown},
 	{"topology lan|zones|wan", "hosts take turns in three sites, which steps name: isolate zone1", shown},
 	{"cut HOSTS [->] HOSTS", "cuts the links between these hosts; ->: one direction only", shown},
 	{"isolate HOSTS", "cuts them off from all others", shown},
@@ -75,9 +75,9 @@ var table = []verb{
 	{"clog HOSTS [->] HOSTS [for D]", "holds all packets back, and then delivers them", shown},
 	{"flap HOSTS [every=D] [for D]", "each is cut off, and healed, in turn", shown},
 	{"heal [HOSTS] [->] [HOSTS]", "heals all links and cancels faults that wait for a leader; with hosts: only their links", shown},
-	{"lose " + onePacket, "loses the Nth packet of this kind from now; TCP sends it again", quiet},
-	{"double " + onePacket, "delivers that packet twice; only for gossip", quiet},
-	{"delay " + onePacket + " by D", "delivers that packet late", quiet},
+	{"lose " + packetArgs, "loses the Nth packet of this kind from now; TCP sends it again", quiet},
+	{"double " + packetArgs, "delivers that packet twice; only for gossip", quiet},
+	{"delay " + packetArgs + " by D", "delivers that packet late", quiet},
 
 	// Machines and processes.
 	{"crash HOSTS", "the power fails; what was not synced may be lost", quiet},
@@ -105,24 +105,24 @@ var table = []verb{
 
 	// Requests of a client. With nowait=1 the scenario goes on while the
 	// request is under way; a trap can make only such requests.
-	{"put KEY VALUE [size=BYTES] " + ofClient, "outcome: what must come of it; else ok", waits},
-	{"cas KEY VALUE [index=N|last] [size=BYTES] " + ofClient, "put, if the key is at the index; last: the index in the last answer about it", waits},
-	{"delete KEY " + ofClient, "", waits},
-	{"delete-cas KEY [index=N|last] " + ofClient, "delete, if the key is at the index", waits},
-	{"delete-tree PREFIX " + ofClient, "", waits},
-	{"get KEY " + readMode + " [index=N|last] [wait=D] [value=VALUE] " + ofClient, "wait: until it is past the index; value: what it must find", waits},
-	{"list PREFIX " + readMode + " [index=N|last] [wait=D] [keys=KEYS] " + ofClient, "keys: what it must find", waits},
-	{"txn PAIR VALUE [index=N|last] [size=BYTES] " + ofClient, "put PAIR/x, put PAIR/y if it is at the index, and read both: all of it or nothing", waits},
-	{"txn-get PAIR " + readMode + " [value=VALUE] " + ofClient, "reads both keys of the pair at once", waits},
-	{"watch KEY [for D] [index=N|last] " + readMode + " " + ofClient, "within: it must change; for: it must not", waits},
+	{"put KEY VALUE [size=BYTES] " + clientOptions, "outcome: what must come of it; else ok", waits},
+	{"cas KEY VALUE [index=N|last] [size=BYTES] " + clientOptions, "put, if the key is at the index; last: the index in the last answer about it", waits},
+	{"delete KEY " + clientOptions, "", waits},
+	{"delete-cas KEY [index=N|last] " + clientOptions, "delete, if the key is at the index", waits},
+	{"delete-tree PREFIX " + clientOptions, "", waits},
+	{"get KEY " + readMode + " [index=N|last] [wait=D] [value=VALUE] " + clientOptions, "wait: until it is past the index; value: what it must find", waits},
+	{"list PREFIX " + readMode + " [index=N|last] [wait=D] [keys=KEYS] " + clientOptions, "keys: what it must find", waits},
+	{"txn PAIR VALUE [index=N|last] [size=BYTES] " + clientOptions, "put PAIR/x, put PAIR/y if it is at the index, and read both: all of it or nothing", waits},
+	{"txn-get PAIR " + readMode + " [value=VALUE] " + clientOptions, "reads both keys of the pair at once", waits},
+	{"watch KEY [for D] [index=N|last] " + readMode + " " + clientOptions, "within: it must change; for: it must not", waits},
 	{"repeat KEY [via HOST]", "sends the last put of the key again, as a proxy may", shown},
 
 	// Sessions and locks.
-	{"session ID [on=HOST] [ttl=D] [delay=D] [behavior=release|delete] [checks=CHECKS] " + ofLocker, "on: n1 if not said, which the catalog must have: expect node n1; checks: serfHealth if not said, as in the real API, or none", waits},
-	{"renew SESSION " + ofLocker, "", waits},
-	{"destroy SESSION " + ofLocker, "", waits},
-	{"acquire KEY SESSION [flags=N] " + ofLocker, "", waits},
-	{"release KEY SESSION " + ofLocker, "", waits},
+	{"session ID [on=HOST] [ttl=D] [delay=D] [behavior=release|delete] [checks=CHECKS] " + lockOptions, "on: n1 if not said, which the catalog must have: expect node n1; checks: serfHealth if not said, as in the real API, or none", waits},
+	{"renew SESSION " + lockOptions, "", waits},
+	{"destroy SESSION " + lockOptions, "", waits},
+	{"acquire KEY SESSION [flags=N] " + lockOptions, "", waits},
+	{"release KEY SESSION " + lockOptions, "", waits},
 
 	// Services, the catalog, DNS and queries.
 	{"register HOSTS SERVICE [id=ID] [port=N] [tag=TAG] [address=N] [check=http|ttl|none] [every=D] [reap=D] [failures=N] [warnings=N] [successes=N] [weight=N] [meta=VALUE] [notes=TEXT]", "registers an instance with their agents; failures, warnings, successes: the thresholds of its check; address: it has the Nth extra address of its host; every: the interval or TTL; reap: deregister it when it is critical for so long", shown},
@@ -212,17 +212,17 @@ func wrap(text, indent string) string {
 	const width = 80
 	var s strings.Builder
 	for len(text) > width {
-		at := 0
+		breakAt := 0
 		for i := len(indent) + 1; i <= width; i++ {
 			if text[i] == ' ' && strings.Count(text[:i], "[") == strings.Count(text[:i], "]") {
-				at = i
+				breakAt = i
 			}
 		}
-		if at == 0 {
+		if breakAt == 0 {
 			break
 		}
-		s.WriteString(text[:at] + "\n")
-		text = indent + text[at+1:]
+		s.WriteString(text[:breakAt] + "\n")
+		text = indent + text[breakAt+1:]
 	}
 	return s.String() + text + "\n"
 }

@@ -12,7 +12,7 @@ import (
 //
 // It ends when play returns nil, or when a function returns false. By then a
 // few later runs may have been played in vain.
-func InOrder(workers int, play func(i int) func() bool) {
+func InOrder(workers int, run func(i int) func() bool) {
 	if workers <= 0 {
 		workers = runtime.GOMAXPROCS(0)
 	}
@@ -30,7 +30,7 @@ func InOrder(workers int, play func(i int) func() bool) {
 			for {
 				select {
 				case i := <-numbers:
-					results[i%len(results)] <- play(i)
+					results[i%len(results)] <- run(i)
 				case <-stop:
 					return
 				}
@@ -42,8 +42,8 @@ func InOrder(workers int, play func(i int) func() bool) {
 		numbers <- next
 	}
 	for i := 0; ; i++ {
-		done := <-results[i%len(results)]
-		if done == nil || !done() {
+		handle := <-results[i%len(results)]
+		if handle == nil || !handle() {
 			return
 		}
 		numbers <- next

@@ -4,8 +4,8 @@ import (
 	"testing"
 )
 
-// TestResultsComeInOrderUntilOneEndsIt: whatever the number of goroutines.
-func TestResultsComeInOrderUntilOneEndsIt(t *testing.T) {
+// TestInOrderDeliversResultsInOrder: whatever the number of goroutines.
+func TestInOrderDeliversResultsInOrder(t *testing.T) {
 	for _, workers := range []int{0, 1, 2, 7} {
 		var got []int
 		InOrder(workers, func(i int) func() bool {
@@ -25,7 +25,7 @@ func TestResultsComeInOrderUntilOneEndsIt(t *testing.T) {
 	}
 }
 
-func TestAPlayThatIsNilEndsIt(t *testing.T) {
+func TestInOrderStopsOnNilResult(t *testing.T) {
 	n := 0
 	InOrder(3, func(i int) func() bool {
 		if i >= 5 {

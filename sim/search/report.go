@@ -18,7 +18,7 @@ func (s *Search) Report(w io.Writer) error {
 	for i, f := range s.failures {
 		fmt.Fprintf(w, "FAILED %v\n", f)
 		if i == 0 {
-			fmt.Fprint(w, whyShort(random.Scenario(s.Focus, f.Seed), world.Options{Seed: f.Seed}))
+			fmt.Fprint(w, explainBriefly(random.Scenario(s.Focus, f.Seed), world.Options{Seed: f.Seed}))
 		}
 	}
 	fmt.Fprint(w, &s.ledger)
@@ -27,7 +27,7 @@ func (s *Search) Report(w io.Writer) error {
 	}
 	virtual := s.virtual.Seconds()
 	_, err := fmt.Fprintf(w, "%d seeds, %d events, %.0f virtual s in %.1f wall s (%.0fx), %d mismatches, %d failures\n",
-		s.seen, s.counts.Events, virtual, s.wall.Seconds(), virtual/max(s.wall.Seconds(), 1e-9), s.mismatches, len(s.failures))
+		s.runs, s.counts.Events, virtual, s.wall.Seconds(), virtual/max(s.wall.Seconds(), 1e-9), s.mismatches, len(s.failures))
 	return err
 }
 
@@ -58,7 +58,7 @@ type failureReport struct {
 // ReportJSON writes the outcome as one object on a line.
 func (s *Search) ReportJSON(w io.Writer) error {
 	r := searchReport{
-		Seeds: s.seen, Events: s.counts.Events, Virtual: s.virtual.Seconds(), Wall: s.wall.Seconds(),
+		Seeds: s.runs, Events: s.counts.Events, Virtual: s.virtual.Seconds(), Wall: s.wall.Seconds(),
 		Mismatches: s.mismatches, Failures: []failureReport{}, Faults: s.ledger.Rows(), Missed: append([]string{}, tracepoint.Missed()...),
 	}
 	for _, f := range s.failures {
@@ -70,8 +70,8 @@ func (s *Search) ReportJSON(w io.Writer) error {
 	return json.NewEncoder(w).Encode(r)
 }
 
-// whyShort returns the end of what led to a failure, for the report of a search.
-func whyShort(s *scenario.Scenario, o world.Options) string {
+// explainBriefly returns the end of what led to a failure, for the report of a search.
+func explainBriefly(s *scenario.Scenario, o world.Options) string {
 	x, _, err := world.Explain(s, o)
 	if err != nil {
 		return ""

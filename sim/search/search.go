@@ -25,7 +25,7 @@ type Search struct {
 	Program     string        // see world.Options
 	Progress    io.Writer     // shows how far the search is; or nil
 
-	seen       int // number of runs so far
+	runs       int // number of runs so far
 	wall       time.Duration
 	virtual    time.Duration
 	counts     world.Counts
@@ -41,11 +41,11 @@ func (s *Search) Run() {
 		if uint64(i) >= s.Seeds || s.Limit > 0 && time.Since(start) > s.Limit {
 			return nil
 		}
-		played := s.play(s.From + uint64(i))
+		res := s.runSeed(s.From + uint64(i))
 		return func() bool {
-			s.take(played)
+			s.addResult(res)
 			if s.Progress != nil {
-				fmt.Fprintf(s.Progress, "\rseed %d: %d events, %d failures ", played.seed, s.counts.Events, len(s.failures))
+				fmt.Fprintf(s.Progress, "\rseed %d: %d events, %d failures ", res.seed, s.counts.Events, len(s.failures))
 			}
 			return s.KeepGoing || len(s.failures) == 0
 		}
@@ -63,41 +63,41 @@ func (s *Search) Run() {
 // again.
 func (s *Search) Failed() bool { return len(s.failures) > 0 || s.mismatches > 0 }
 
-// played is the result of one seed.
-type played struct {
+// seedResult is the result of one seed.
+type seedResult struct {
 	seed     uint64
 	result   world.Result
 	mismatch bool // the second run differed from the first
 }
 
-// play plays one seed. It is called from several goroutines.
-func (s *Search) play(seed uint64) played {
-	p := played{seed: seed}
+// runSeed plays one seed. It is called from several goroutines.
+func (s *Search) runSeed(seed uint64) seedResult {
+	res := seedResult{seed: seed}
 	scenario := random.Scenario(s.Focus, seed)
 	var err error
-	if p.result, err = world.Play(scenario, world.Options{Program: s.Program, Seed: seed}); err != nil {
+	if res.result, err = world.Play(scenario, world.Options{Program: s.Program, Seed: seed}); err != nil {
 		// Correct code can do every step of a random scenario.
-		p.result.Failure = &world.Failure{
-			Rule: "the scenario makes sense", Seed: seed, At: p.result.Virtual, Detail: err.Error(),
+		res.result.Failure = &world.Failure{
+			Rule: "the scenario makes sense", Seed: seed, At: res.result.Virtual, Detail: err.Error(),
 			Replay: fmt.Sprintf("%s run %s -seed %d", cmp.Or(s.Program, world.InRepository), scenario.Name, seed),
 		}
 	} else if s.Twice {
-		again, err := world.Play(scenario, world.Options{Seed: seed})
-		p.mismatch = err != nil || again.Hash != p.result.Hash
+		second, err := world.Play(scenario, world.Options{Seed: seed})
+		res.mismatch = err != nil || second.Hash != res.result.Hash
 	}
-	return p
+	return res
 }
 
-// take adds the result of one run to the totals.
-func (s *Search) take(p played) {
-	s.seen++
-	s.virtual += p.result.Virtual
-	s.counts.Add(p.result.Counts)
-	s.ledger.Add(p.result.Ledger)
-	if p.result.Failure != nil {
-		s.failures = append(s.failures, p.result.Failure)
+// addResult adds the result of one run to the totals.
+func (s *Search) addResult(res seedResult) {
+	s.runs++
+	s.virtual += res.result.Virtual
+	s.counts.Add(res.result.Counts)
+	s.ledger.Add(res.result.Ledger)
+	if res.result.Failure != nil {
+		s.failures = append(s.failures, res.result.Failure)
 	}
-	if p.mismatch {
+	if res.mismatch {
 		s.mismatches++
 	}
 }

@@ -21,32 +21,32 @@ func (s *shrinker) fewerAgents() {
 		return
 	}
 	m := agentsLine.FindStringSubmatch(s.lines[at])
-	have, _ := strconv.Atoi(m[1])
-	var all [][]string
-	for n := range have {
-		all = append(all, s.withAgents(at, n, m[2], false))
+	count, _ := strconv.Atoi(m[1])
+	var candidates [][]string
+	for n := range count {
+		candidates = append(candidates, s.withAgents(at, n, m[2], false))
 		if n > 0 {
-			all = append(all, s.withAgents(at, n, m[2], true))
+			candidates = append(candidates, s.withAgents(at, n, m[2], true))
 		}
 	}
-	s.first(len(all), s.seedsFor(len(all)), func(i int) []string { return all[i] })
+	s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
 }
 
 // withAgents keeps the first n agents. What was done to the others is dropped, or
 // done to those.
 func (s *shrinker) withAgents(at, n int, joins string, renumber bool) (lines []string) {
 	for i, line := range s.lines {
-		gone := i == at && n == 0
+		drop := i == at && n == 0
 		if i == at {
 			line = fmt.Sprintf("agents %d%s", n, joins)
 		} else {
 			line = agentName.ReplaceAllStringFunc(line, func(name string) string {
 				k, _ := strconv.Atoi(name[1:])
-				gone = gone || k > n && !renumber
+				drop = drop || k > n && !renumber
 				return fmt.Sprintf("a%d", (k-1)%max(n, 1)+1)
 			})
 		}
-		if !gone {
+		if !drop {
 			lines = append(lines, line)
 		}
 	}

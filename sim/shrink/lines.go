@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// atOf returns the time that a line waits for, or 0.
-func atOf(line string) time.Duration {
+// timeOf returns the time that a line waits for, or 0.
+func timeOf(line string) time.Duration {
 	words := strings.Fields(line)
 	if len(words) < 3 || words[0] != "at" {
 		return 0
@@ -24,14 +24,14 @@ func atOf(line string) time.Duration {
 
 // stepOf returns a line without the time that it waits for.
 func stepOf(line string) string {
-	if atOf(line) == 0 {
+	if timeOf(line) == 0 {
 		return line
 	}
 	return strings.Join(strings.Fields(line)[2:], " ")
 }
 
-// moved returns a line that waits for another time.
-func moved(line string, at time.Duration) string {
+// withTime returns a line that waits for another time.
+func withTime(line string, at time.Duration) string {
 	return fmt.Sprintf("at %v %s", at, stepOf(line))
 }
 
@@ -49,47 +49,47 @@ func (s *shrinker) fewerServers() {
 		return
 	}
 	m := serversLine.FindStringSubmatch(s.lines[at])
-	have, _ := strconv.Atoi(m[1])
-	var all [][]string
-	for n := 1; n < have; n++ {
-		for shift := range have - n + 1 {
-			all = append(all, s.without(at, n, have, shift, m[2]))
+	count, _ := strconv.Atoi(m[1])
+	var candidates [][]string
+	for n := 1; n < count; n++ {
+		for shift := range count - n + 1 {
+			candidates = append(candidates, s.keepServers(at, n, count, shift, m[2]))
 		}
-		all = append(all, s.renumbered(at, n, m[2]))
+		candidates = append(candidates, s.foldServers(at, n, m[2]))
 	}
-	s.first(len(all), s.seedsFor(len(all)), func(i int) []string { return all[i] })
+	s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
 }
 
-// without keeps n servers: those from shift on, renamed, and what is done to
+// keepServers keeps n servers: those from shift on, renamed, and what is done to
 // them.
-func (s *shrinker) without(at, n, have, shift int, knobs string) []string {
+func (s *shrinker) keepServers(at, n, count, shift int, options string) []string {
 	var lines []string
 	for i, line := range s.lines {
 		if i == at {
-			lines = append(lines, fmt.Sprintf("servers %d expect=%d%s", n, n, knobs))
+			lines = append(lines, fmt.Sprintf("servers %d expect=%d%s", n, n, options))
 			continue
 		}
-		gone := false
+		drop := false
 		line = hostName.ReplaceAllStringFunc(line, func(name string) string {
 			k, _ := strconv.Atoi(name[1:])
-			if k > have {
-				return fmt.Sprintf("n%d", k-have+n) // one that joins
+			if k > count {
+				return fmt.Sprintf("n%d", k-count+n) // one that joins
 			}
 			k -= shift
-			gone = gone || k < 1 || k > n
+			drop = drop || k < 1 || k > n
 			return fmt.Sprintf("n%d", k)
 		})
-		if !gone {
+		if !drop {
 			lines = append(lines, line)
 		}
 	}
 	return lines
 }
 
-// renumbered keeps n servers, and does to them what was done to all.
-func (s *shrinker) renumbered(at, n int, knobs string) []string {
+// foldServers keeps n servers, and does to them what was done to all.
+func (s *shrinker) foldServers(at, n int, options string) []string {
 	lines := slices.Clone(s.lines)
-	lines[at] = fmt.Sprintf("servers %d expect=%d%s", n, n, knobs)
+	lines[at] = fmt.Sprintf("servers %d expect=%d%s", n, n, options)
 	for i, line := range lines {
 		lines[i] = hostName.ReplaceAllStringFunc(line, func(name string) string {
 			k, _ := strconv.Atoi(name[1:])
@@ -102,51 +102,51 @@ func (s *shrinker) renumbered(at, n int, knobs string) []string {
 // dropArguments drops the arguments that nothing depends on.
 func (s *shrinker) dropArguments() {
 	for i := 0; i < len(s.lines); i++ {
-		for w := 1; w < len(strings.Fields(s.lines[i])) && !s.late(); {
+		for w := 1; w < len(strings.Fields(s.lines[i])) && !s.expired(); {
 			words := strings.Fields(s.lines[i])
 			if !strings.Contains(words[w], "=") {
 				w++
 				continue
 			}
-			if !s.try(s.with(i, strings.Join(slices.Delete(words, w, w+1), " "))) {
+			if !s.try(s.withLine(i, strings.Join(slices.Delete(words, w, w+1), " "))) {
 				w++
 			}
 		}
 	}
 }
 
-// with returns the lines with another one at i.
-func (s *shrinker) with(i int, line string) []string {
+// withLine returns the lines with another one at i.
+func (s *shrinker) withLine(i int, line string) []string {
 	lines := slices.Clone(s.lines)
 	lines[i] = line
 	return lines
 }
 
-// beginEarlier takes out the time in which nothing happens, where it is longer
+// removeIdleTime takes out the time in which nothing happens, where it is longer
 // than so much.
-func (s *shrinker) beginEarlier(least time.Duration) {
+func (s *shrinker) removeIdleTime(minGap time.Duration) {
 	var last time.Duration
-	for i := 0; i < len(s.lines) && !s.late(); i++ {
-		at := atOf(s.lines[i])
-		if at-last <= least {
+	for i := 0; i < len(s.lines) && !s.expired(); i++ {
+		at := timeOf(s.lines[i])
+		if at-last <= minGap {
 			last = max(last, at)
 			continue
 		}
 		gaps := []time.Duration{0, 100 * time.Millisecond, time.Second, 2 * time.Second, (at - last) / 2}
-		s.first(len(gaps), 1, func(k int) []string {
-			less := at - last - gaps[k]
-			if less < time.Millisecond {
+		s.keepFirstFailing(len(gaps), 1, func(k int) []string {
+			shift := at - last - gaps[k]
+			if shift < time.Millisecond {
 				return nil
 			}
 			lines := slices.Clone(s.lines)
 			for j := i; j < len(lines); j++ {
-				if t := atOf(lines[j]); t > 0 {
-					lines[j] = moved(lines[j], max(t-less, 1))
+				if t := timeOf(lines[j]); t > 0 {
+					lines[j] = withTime(lines[j], max(t-shift, 1))
 				}
 			}
 			return lines
 		})
-		last = atOf(s.lines[i])
+		last = timeOf(s.lines[i])
 	}
 }
 
@@ -156,27 +156,27 @@ var amount = regexp.MustCompile(`\b\d+(\.\d+)?(s|ms|us|µs|ns)\b|\b\d+m\d+(\.\d+
 // roundValues makes numbers simple.
 func (s *shrinker) roundValues() {
 	for i := 0; i < len(s.lines); i++ {
-		for nth := 0; !s.late(); nth++ {
-			places := amount.FindAllStringIndex(s.lines[i], -1)
-			if nth >= len(places) {
+		for nth := 0; !s.expired(); nth++ {
+			matches := amount.FindAllStringIndex(s.lines[i], -1)
+			if nth >= len(matches) {
 				break
 			}
-			line, from, to := s.lines[i], places[nth][0], places[nth][1]
-			if exact(line[:from]) {
+			line, from, to := s.lines[i], matches[nth][0], matches[nth][1]
+			if mustStayExact(line[:from]) {
 				continue
 			}
 			simpler := simplerThan(line[from:to])
-			s.first(len(simpler), 1, func(k int) []string {
-				return s.with(i, line[:from]+simpler[k]+line[to:])
+			s.keepFirstFailing(len(simpler), 1, func(k int) []string {
+				return s.withLine(i, line[:from]+simpler[k]+line[to:])
 			})
 		}
 	}
 }
 
-// exact reports whether the number behind a text must stay as it is. Servers that
+// mustStayExact reports whether the number behind a text must stay as it is. Servers that
 // expect fewer make clusters of their own, which break rules rightly; and so
 // does who is given less time.
-func exact(before string) bool {
+func mustStayExact(before string) bool {
 	verb, _, _ := strings.Cut(stepOf(before), " ")
 	return strings.HasSuffix(before, "expect") || verb == "expect" || verb == "quiet" || strings.HasSuffix(before, "within ")
 }

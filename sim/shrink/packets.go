@@ -18,7 +18,7 @@ const maxNamedPackets = 5
 // or two do. If too many remain, the rate itself mattered, and the change is
 // undone.
 func (s *shrinker) namePackets() {
-	if s.rated || !slices.ContainsFunc(s.lines, hasRate) {
+	if s.keepRates || !slices.ContainsFunc(s.lines, hasRate) {
 		return
 	}
 	lines, fail := s.lines, s.fail
@@ -27,7 +27,7 @@ func (s *shrinker) namePackets() {
 	}
 	s.dropLines()
 	if namedPackets(s.lines)-namedPackets(lines) > maxNamedPackets {
-		s.lines, s.fail, s.seed, s.rated = lines, fail, fail.Seed, true
+		s.lines, s.fail, s.seed, s.keepRates = lines, fail, fail.Seed, true
 	}
 }
 
@@ -61,12 +61,12 @@ func (s *shrinker) withNamedPackets() []string {
 	if _, err := world.Play(sc, world.Options{Seed: s.seed, Tamper: s.tamper, Packets: f}); err != nil {
 		return nil
 	}
-	var calm []string
+	var withoutRates []string
 	for _, line := range s.lines {
 		if line = rateArgument.ReplaceAllString(line, ""); !emptyProfile.MatchString(stepOf(line)) {
-			calm = append(calm, line)
+			withoutRates = append(withoutRates, line)
 		}
 	}
-	before := calm[:setupOf(calm)]
-	return slices.Concat(before, f.Steps(before), calm[len(before):])
+	setup := withoutRates[:setupLenOf(withoutRates)]
+	return slices.Concat(setup, f.Steps(setup), withoutRates[len(setup):])
 }

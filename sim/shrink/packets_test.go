@@ -12,9 +12,9 @@ import (
 	"praetor/sim/world"
 )
 
-// TestNamedPacketsAreThoseThatWereStruck: the run in which each lost, doubled
+// TestNamedPacketsReproduceRates: the run in which each lost, doubled
 // and late packet has a line of its own is the one with the rates.
-func TestNamedPacketsAreThoseThatWereStruck(t *testing.T) {
+func TestNamedPacketsReproduceRates(t *testing.T) {
 	s := &shrinker{seed: 1, lines: []string{
 		"servers 3 expect=3", "agents 1", "network loss=5% duplicate=10% reorder=5% tail=3%",
 		"at 5s clients 2 keys=2 think=100ms", "at 7s crash leader", "at 9s restart all", "at 12s wait 1s",
@@ -49,11 +49,11 @@ func TestNamedPacketsAreThoseThatWereStruck(t *testing.T) {
 	}
 }
 
-// TestAFailureUnderLossShrinksToTheLoss: a server that forgets itself when two
+// TestLossDependentFailureShrinksToNamedPacket: a server that forgets itself when two
 // heartbeats come at once, as they do behind a packet that TCP had to send
 // again, breaks a rule only under loss, and the scenario that is left names the
 // packet.
-func TestAFailureUnderLossShrinksToTheLoss(t *testing.T) {
+func TestLossDependentFailureShrinksToNamedPacket(t *testing.T) {
 	bug := func() world.Tamper {
 		last, confused := map[string]time.Duration{}, map[string]bool{}
 		return func(to string, now time.Duration, b *server.PeerBody) {
@@ -76,7 +76,7 @@ func TestAFailureUnderLossShrinksToTheLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &shrinker{seed: 1, tamper: bug}
-	if err := s.begin(sc); err != nil {
+	if err := s.load(sc); err != nil {
 		t.Fatal(err)
 	}
 	s.shrink()

@@ -14,88 +14,90 @@ import (
 // small or most of the time is over. Then it repeats all passes until none
 // helps.
 func (s *shrinker) shrink() {
-	from, best := s.rest(), s.rest()
+	original, best := s.checkpoint(), s.checkpoint()
 	end := s.deadline
-	left := time.Until(end)
-	ways := s.ways()
-	for i, way := range ways {
-		if best.beyond == 0 && i > 0 {
+	remaining := time.Until(end)
+	orders := s.passOrders()
+	for i, passes := range orders {
+		if best.excess == 0 && i > 0 {
 			break
 		}
-		s.lines, s.fail, s.seed, s.rated = from.lines, from.fail, from.seed, false
-		s.luck = 1
-		s.stopBefore(end, left-time.Duration(i+1)*left/4)
-		s.repeat(way, 0.2)
+		s.lines, s.fail, s.seed, s.keepRates = original.lines, original.fail, original.seed, false
+		s.minSeeds = 1
+		s.stopBefore(end, remaining-time.Duration(i+1)*remaining/4)
+		s.repeat(passes, 0.2)
 		s.repeatFine(0.2)
-		if f := s.rest(); f.beyond < best.beyond || i == 0 {
+		if f := s.checkpoint(); f.excess < best.excess || i == 0 {
 			best = f
 		}
 	}
 	s.lines, s.fail, s.seed = best.lines, best.fail, best.seed
-	s.stopBefore(end, left/8)
-	for s.luck = 4; s.luck <= mostLuck && !s.size().Small() && !s.late(); s.luck *= 4 {
-		s.repeat(ways[1], 0.2)
+	s.stopBefore(end, remaining/8)
+	for s.minSeeds = 4; s.minSeeds <= maxMinSeeds && !s.size().Small() && !s.expired(); s.minSeeds *= 4 {
+		s.repeat(orders[1], 0.2)
 		s.repeatFine(0.2)
 	}
-	s.luck, s.deadline = 1, end
-	all := slices.Concat(ways[0], s.fine())
+	s.minSeeds, s.deadline = 1, end
+	all := slices.Concat(orders[0], s.finePasses())
 	s.repeat(all, 0)
-	s.repeat(append(all, pass{"wait for moments", s.waitForEvents}), 0)
+	s.repeat(append(all, pass{"wait for moments", s.useTriggers}), 0)
 }
 
 // stopBefore sets the deadline so long before the end, if there is one.
-func (s *shrinker) stopBefore(end time.Time, early time.Duration) {
+func (s *shrinker) stopBefore(end time.Time, margin time.Duration) {
 	if !end.IsZero() {
-		s.deadline = end.Add(-early)
+		s.deadline = end.Add(-margin)
 	}
 }
 
-// mostLuck is the largest number of seeds with which a candidate is tried.
-const mostLuck = 256
+// maxMinSeeds is the largest number of seeds with which a candidate is tried.
+const maxMinSeeds = 256
 
-// remnant is an intermediate result of shrinking.
-type remnant struct {
+// checkpoint is an intermediate result of shrinking.
+type checkpoint struct {
 	lines  []string
 	fail   *world.Failure
 	seed   uint64
-	beyond int
+	excess int
 }
 
-func (s *shrinker) rest() remnant { return remnant{s.lines, s.fail, s.seed, s.size().beyond()} }
+func (s *shrinker) checkpoint() checkpoint {
+	return checkpoint{s.lines, s.fail, s.seed, s.size().excess()}
+}
 
-// ways returns the coarse passes in two orders. The order matters, because a
+// passOrders returns the coarse passes in two orders. The order matters, because a
 // smaller cluster may need lines that a larger one does not.
-func (s *shrinker) ways() [2][]pass {
-	end := pass{"cut the end", s.cutEnd}
+func (s *shrinker) passOrders() [2][]pass {
+	end := pass{"cut the end", s.truncate}
 	lines := pass{"drop lines", s.dropLines}
-	world := []pass{{"fewer servers", s.fewerServers}, {"fewer agents", s.fewerAgents}}
-	apart := []pass{
-		{"take out idle time", func() { s.beginEarlier(s.fail.At / 10) }},
+	hosts := []pass{{"fewer servers", s.fewerServers}, {"fewer agents", s.fewerAgents}}
+	expand := []pass{
+		{"take out idle time", func() { s.removeIdleTime(s.fail.At / 10) }},
 		{"name packets", s.namePackets},
 		{"name requests", s.nameRequests},
 		lines,
 	}
-	few := []pass{{"drop workloads", s.dropWorkloads}, {"drop at random", s.dropAtRandom}, lines}
+	drop := []pass{{"drop workloads", s.dropWorkloads}, {"drop at random", s.dropAtRandom}, lines}
 	return [2][]pass{
-		slices.Concat([]pass{end, lines}, world, apart),
-		slices.Concat([]pass{end}, world, few, apart),
+		slices.Concat([]pass{end, lines}, hosts, expand),
+		slices.Concat([]pass{end}, hosts, drop, expand),
 	}
 }
 
-// fine returns the passes that simplify the remaining lines.
-func (s *shrinker) fine() []pass {
+// finePasses returns the passes that simplify the remaining lines.
+func (s *shrinker) finePasses() []pass {
 	return []pass{
 		{"drop arguments", s.dropArguments},
 		{"fewer clients", s.fewerClients},
-		{"begin earlier", func() { s.beginEarlier(0) }},
+		{"begin earlier", func() { s.removeIdleTime(0) }},
 		{"round values", s.roundValues},
 	}
 }
 
 // repeatFine repeats the fine passes if there are few lines: they look at each.
-func (s *shrinker) repeatFine(share float64) {
+func (s *shrinker) repeatFine(minGain float64) {
 	if len(s.lines) <= 64 {
-		s.repeat(s.fine(), share)
+		s.repeat(s.finePasses(), minGain)
 	}
 }
 
@@ -104,27 +106,27 @@ func (s *shrinker) repeatFine(share float64) {
 // Then no single line can be dropped, but many together can. The pass needs
 // many runs, so it is used only when many seeds are tried.
 func (s *shrinker) dropAtRandom() {
-	draw := kernel.Stream(s.seed, "drop at random")
-	for more := s.luck > 1; more; {
-		setup := s.setup()
-		all := make([][]string, s.luck*seedsOfAll)
-		for i := range all {
-			all[i] = slices.Clone(s.lines[:setup])
+	rng := kernel.Stream(s.seed, "drop at random")
+	for more := s.minSeeds > 1; more; {
+		setup := s.setupLen()
+		candidates := make([][]string, s.minSeeds*seedBudget)
+		for i := range candidates {
+			candidates[i] = slices.Clone(s.lines[:setup])
 			for _, line := range s.lines[setup:] {
-				if draw.IntN(2<<(i%3)) > 0 {
-					all[i] = append(all[i], line)
+				if rng.IntN(2<<(i%3)) > 0 {
+					candidates[i] = append(candidates[i], line)
 				}
 			}
 		}
-		have := len(s.lines)
-		_, more = s.first(len(all), seedsOfDraw, func(i int) []string {
-			if len(all[i]) == have {
+		count := len(s.lines)
+		_, more = s.keepFirstFailing(len(candidates), seedsPerSample, func(i int) []string {
+			if len(candidates[i]) == count {
 				return nil // it breaks the rule, and is nothing new
 			}
-			return all[i]
+			return candidates[i]
 		})
 	}
 }
 
-// seedsOfDraw is the number of seeds with which a random selection is tried.
-const seedsOfDraw = 4
+// seedsPerSample is the number of seeds with which a random selection is tried.
+const seedsPerSample = 4

@@ -47,10 +47,10 @@ type Size struct {
 
 // Small reports whether somebody who has not seen the run can read it: at most
 // five faults, three nodes and ten requests.
-func (s Size) Small() bool { return s.beyond() == 0 }
+func (s Size) Small() bool { return s.excess() == 0 }
 
-// beyond returns by how much it is not small.
-func (s Size) beyond() int { return max(0, s.Faults-5) + max(0, s.Nodes-3) + max(0, s.Requests-10) }
+// excess returns by how much it is not small.
+func (s Size) excess() int { return max(0, s.Faults-5) + max(0, s.Nodes-3) + max(0, s.Requests-10) }
 
 // String names the parts.
 func (s Size) String() string {
@@ -59,13 +59,13 @@ func (s Size) String() string {
 
 // size counts what the lines hold.
 func (s *shrinker) size() (n Size) {
-	workload := false
+	hasWorkload := false
 	for _, line := range s.lines {
 		st, err := scenario.ParseStep(line)
 		if err != nil {
 			continue
 		}
-		st = stepIn(st)
+		st = innerStep(st)
 		_, joins := st.Named["joins"]
 		switch {
 		case st.Verb == "servers", st.Verb == "agents":
@@ -82,12 +82,12 @@ func (s *shrinker) size() (n Size) {
 		case slices.Contains(requestSteps, st.Verb):
 			n.Requests++
 		case slices.Contains(workloads, st.Verb):
-			workload = true
+			hasWorkload = true
 		}
 	}
-	if workload {
-		made, _ := s.requests(s.lines)
-		n.Requests += len(made)
+	if hasWorkload {
+		requests, _ := s.requests(s.lines)
+		n.Requests += len(requests)
 	}
 	return n
 }
@@ -96,7 +96,7 @@ func (s *shrinker) size() (n Size) {
 // what it shows and how firmly.
 func (s *shrinker) scenario() string {
 	s.deadline = time.Time{} // what it says of other runs was played, however late it is
-	law := s.fail.Law()
+	rule := s.fail.Law()
 	var b strings.Builder
 	comment := func(format string, args ...any) {
 		for _, line := range strings.Split(fmt.Sprintf(format, args...), "\n") {
@@ -105,12 +105,12 @@ func (s *shrinker) scenario() string {
 	}
 	comment("A run that breaks the rule %q.", s.rule)
 	comment("")
-	comment("%s: %s", law.Section, law.Says)
+	comment("%s: %s", rule.Section, rule.Says)
 	comment("%s", s.fail.Detail)
 	comment("")
 	comment("Shrunk from a random run to %s. It breaks the rule with seed %d,", s.size(), s.seed)
 	comment("with %d of %d other seeds, and with %d of %d slightly different latencies.",
-		s.otherSeeds(s.lines, robustSeeds), robustSeeds, s.otherLatencies(), robustSeeds)
+		s.countSeedFailures(s.lines, robustnessRuns), robustnessRuns, s.countLatencyFailures(), robustnessRuns)
 	if x, _, err := s.explain(); err == nil {
 		comment("\n%s", strings.TrimSpace(x.Short(8)))
 	}
@@ -140,8 +140,8 @@ func (s *shrinker) report() Shrunk {
 	return r
 }
 
-// robustSeeds is how many other runs the result is tried with.
-const robustSeeds = 20
+// robustnessRuns is how many other runs the result is tried with.
+const robustnessRuns = 20
 
 // explain returns how the failure came about.
 func (s *shrinker) explain() (*story.Explanation, world.Result, error) {
@@ -152,10 +152,10 @@ func (s *shrinker) explain() (*story.Explanation, world.Result, error) {
 	return world.Explain(sc, world.Options{Seed: s.seed, Tamper: s.tamper})
 }
 
-// otherLatencies returns with how many of the slightly different latencies the
+// countLatencyFailures returns with how many of the slightly different latencies the
 // rule breaks: each packet takes between 1 and 20 % longer.
-func (s *shrinker) otherLatencies() int {
-	return s.count(robustSeeds, func(i int) *world.Failure {
-		return s.brokenWith(append([]string{world.SlowerLAN(101 + i)}, s.lines...), s.seed, 2)
+func (s *shrinker) countLatencyFailures() int {
+	return s.countFailures(robustnessRuns, func(i int) *world.Failure {
+		return s.runSeed(append([]string{world.SlowerLAN(101 + i)}, s.lines...), s.seed, 2)
 	})
 }

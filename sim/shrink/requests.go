@@ -36,19 +36,19 @@ func (s *shrinker) dropWorkloads() {
 		}
 	}
 	if len(candidates) > 1 {
-		s.first(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
+		s.keepFirstFailing(len(candidates), s.seedsFor(len(candidates)), func(i int) []string { return candidates[i] })
 	}
 }
 
-// workers is a line that starts a workload, with how many are at work.
-var workers = regexp.MustCompile(`^((?:at \S+ )?(?:` + strings.Join(workloads, "|") + `) )(\d+)(.*)$`)
+// workloadLine is a line that starts a workload, with how many are at work.
+var workloadLine = regexp.MustCompile(`^((?:at \S+ )?(?:` + strings.Join(workloads, "|") + `) )(\d+)(.*)$`)
 
 // fewerClients tries workloads of fewer.
 func (s *shrinker) fewerClients() {
 	for i, line := range s.lines {
-		if m := workers.FindStringSubmatch(line); m != nil {
-			have, _ := strconv.Atoi(m[2])
-			s.first(have-1, 1, func(k int) []string { return s.with(i, fmt.Sprint(m[1], k+1, m[3])) })
+		if m := workloadLine.FindStringSubmatch(line); m != nil {
+			count, _ := strconv.Atoi(m[2])
+			s.keepFirstFailing(count-1, 1, func(k int) []string { return s.withLine(i, fmt.Sprint(m[1], k+1, m[3])) })
 		}
 	}
 }
@@ -58,47 +58,47 @@ func (s *shrinker) fewerClients() {
 // are is what the reader wants to know. If not all workloads can be told that
 // way, those are that can.
 func (s *shrinker) nameRequests() {
-	if s.try(s.named("")) {
+	if s.try(s.withNamedRequests("")) {
 		return
 	}
 	for _, w := range workloads {
-		s.try(s.named(w))
+		s.try(s.withNamedRequests(w))
 	}
 }
 
-// named returns the lines with the requests of a workload in its place, or nil if
+// withNamedRequests returns the lines with the requests of a workload in its place, or nil if
 // there is none; "" is all.
-func (s *shrinker) named(workload string) []string {
-	named := func(line string) bool {
+func (s *shrinker) withNamedRequests(workload string) []string {
+	selected := func(line string) bool {
 		w := workloadOf(line)
 		return w != "" && (w == workload || workload == "")
 	}
-	if !slices.ContainsFunc(s.lines, named) {
+	if !slices.ContainsFunc(s.lines, selected) {
 		return nil
 	}
 	all, done := s.requests(s.lines)
 	requests := slices.DeleteFunc(all, func(line string) bool {
-		return workload != "" && workload != workloadBehind(line)
+		return workload != "" && workload != workloadFor(line)
 	})
 	var lines []string
 	for i, line := range s.lines {
 		// What is asked for while a line waits goes in front of it: behind it, it
 		// would be late. And so would be what comes next if the line waited as long.
-		for len(requests) > 0 && (i >= len(done) || atOf(requests[0]) <= done[i]) {
+		for len(requests) > 0 && (i >= len(done) || timeOf(requests[0]) <= done[i]) {
 			lines, requests = append(lines, requests[0]), requests[1:]
 		}
 		if strings.HasPrefix(stepOf(line), "wait ") && i < len(done)-1 {
-			line = moved("wait 1ms", max(done[i]-time.Millisecond, 1))
+			line = withTime("wait 1ms", max(done[i]-time.Millisecond, 1))
 		}
-		if !named(line) {
+		if !selected(line) {
 			lines = append(lines, line)
 		}
 	}
 	return append(lines, requests...)
 }
 
-// workloadBehind returns the workload that makes such requests.
-func workloadBehind(request string) string {
+// workloadFor returns the workload that makes such requests.
+func workloadFor(request string) string {
 	switch verb, _, _ := strings.Cut(stepOf(request), " "); verb {
 	case "session", "renew", "destroy", "acquire", "release":
 		return "lockers"

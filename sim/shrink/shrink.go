@@ -45,14 +45,14 @@ type shrinker struct {
 	lines []string
 	fail  *world.Failure // how lines fail
 
-	sound    bool                // the scenario ends its faults before it expects a healthy cluster: see sound
-	rated    bool                // the rates of the network cannot be replaced by named packets
-	luck     int                 // the least number of seeds with which coarse passes try a candidate
-	tries    int                 // number of runs so far
-	deadline time.Time           // zero: no limit
-	progress io.Writer           // shows the progress; or nil
-	tamper   func() world.Tamper // plants a bug, for tests; or nil
-	passed   sync.Map            // checksums of the texts that break no rule
+	mustBeSound bool                // the scenario ends its faults before it expects a healthy cluster: see sound
+	keepRates   bool                // the rates of the network cannot be replaced by named packets
+	minSeeds    int                 // the least number of seeds with which coarse passes try a candidate
+	tries       int                 // number of runs so far
+	deadline    time.Time           // zero: no limit
+	progress    io.Writer           // shows the progress; or nil
+	tamper      func() world.Tamper // plants a bug, for tests; or nil
+	passed      sync.Map            // checksums of the texts that break no rule
 }
 
 // Run shrinks a scenario that breaks a rule with the given seed. The result
@@ -60,7 +60,7 @@ type shrinker struct {
 func Run(scenario *scenario.Scenario, seed uint64, limit time.Duration, progress io.Writer) (Shrunk, error) {
 	start := time.Now()
 	s := &shrinker{seed: seed, deadline: start.Add(limit), progress: progress}
-	if err := s.begin(scenario); err != nil {
+	if err := s.load(scenario); err != nil {
 		return Shrunk{}, err
 	}
 	s.shrink()
@@ -69,8 +69,8 @@ func Run(scenario *scenario.Scenario, seed uint64, limit time.Duration, progress
 	return r, nil
 }
 
-// begin plays the scenario as it is, to learn which rule it breaks.
-func (s *shrinker) begin(scenario *scenario.Scenario) error {
+// load plays the scenario as it is, to learn which rule it breaks.
+func (s *shrinker) load(scenario *scenario.Scenario) error {
 	r, err := world.Play(scenario, world.Options{Seed: s.seed, Tamper: s.tamper})
 	if err != nil {
 		return err
@@ -86,58 +86,58 @@ func (s *shrinker) begin(scenario *scenario.Scenario) error {
 		case line == "" || line[0] == '#':
 		case strings.HasPrefix(stepOf(line), "mark ") && len(marks) > 0:
 			origin, marks = marks[0], marks[1:]
-		case atOf(line) > 0:
-			s.lines = append(s.lines, moved(line, origin+atOf(line)))
+		case timeOf(line) > 0:
+			s.lines = append(s.lines, withTime(line, origin+timeOf(line)))
 		default:
 			s.lines = append(s.lines, line)
 		}
 	}
-	s.sound = sound(s.lines)
+	s.mustBeSound = isSound(s.lines)
 	return nil
 }
 
-// draws matches the steps that draw hosts or times at random.
-var draws = regexp.MustCompile(`\b(partition|recover quorum|fire|execute) `)
+// randomStep matches the steps that draw hosts or times at random.
+var randomStep = regexp.MustCompile(`\b(partition|recover quorum|fire|execute) `)
 
 // withDraw adds draw=N to a step that draws at random. Without it, what is
 // drawn depends on the number of the line, and would change when lines before
 // it are removed.
 func withDraw(line string, number int) string {
-	if draws.MatchString(line+" ") && !strings.HasPrefix(line, "#") && !strings.Contains(line, " draw=") {
+	if randomStep.MatchString(line+" ") && !strings.HasPrefix(line, "#") && !strings.Contains(line, " draw=") {
 		return fmt.Sprintf("%s draw=%d", line, number)
 	}
 	return line
 }
 
-// sound reports whether a scenario may expect what it expects. Before "quiet",
+// isSound reports whether a scenario may expect what it expects. Before "quiet",
 // all faults must have ended and the cluster must have found a leader:
 // otherwise a failure would only show that the faults go on. And a step that
 // expects something needs servers that can do it.
-func sound(lines []string) bool {
-	well, recovers, founded := true, false, false
+func isSound(lines []string) bool {
+	healthy, recovered, bootstraps := true, false, false
 	for _, line := range lines {
 		st, err := scenario.ParseStep(line)
 		if err != nil {
 			continue
 		}
-		switch verb := stepIn(st).Verb; {
+		switch verb := innerStep(st).Verb; {
 		case isFault(verb):
-			well, recovers = false, false
+			healthy, recovered = false, false
 		case verb == "recover":
-			recovers = st.Args[0] == "all"
+			recovered = st.Args[0] == "all"
 		case verb == "progress":
-			well = well || recovers
+			healthy = healthy || recovered
 		case verb == "servers", verb == "server":
-			founded = founded || st.Named["expect"] != "" || st.Named["bootstrap"] != ""
-		case verb == "quiet" && !well, verb == "expect" && !founded:
+			bootstraps = bootstraps || st.Named["expect"] != "" || st.Named["bootstrap"] != ""
+		case verb == "quiet" && !healthy, verb == "expect" && !bootstraps:
 			return false
 		}
 	}
 	return true
 }
 
-// stepIn returns the step that a trap runs, or st itself if it is no trap.
-func stepIn(st scenario.Step) scenario.Step {
+// innerStep returns the step that a trap runs, or st itself if it is no trap.
+func innerStep(st scenario.Step) scenario.Step {
 	if st.Trap != nil {
 		return st.Trap.Step
 	}
@@ -152,8 +152,8 @@ type pass struct {
 
 // repeat runs the passes until one round reduces the weight by no more than the
 // given share, or the time is over.
-func (s *shrinker) repeat(passes []pass, share float64) {
-	for before := 0.0; math.Abs(s.weight()-before) > share*before && !s.late(); {
+func (s *shrinker) repeat(passes []pass, minGain float64) {
+	for before := 0.0; math.Abs(s.weight()-before) > minGain*before && !s.expired(); {
 		before = s.weight()
 		for _, p := range passes {
 			p.do()
@@ -170,22 +170,22 @@ func (s *shrinker) weight() float64 {
 	return float64(1000*len(s.lines) + len(strings.Join(s.lines, "")))
 }
 
-// late reports whether the time is over.
-func (s *shrinker) late() bool { return !s.deadline.IsZero() && time.Now().After(s.deadline) }
+// expired reports whether the time is over.
+func (s *shrinker) expired() bool { return !s.deadline.IsZero() && time.Now().After(s.deadline) }
 
-// broken plays a scenario with up to the given number of seeds. It returns the
+// findFailure plays a scenario with up to the given number of seeds. It returns the
 // first failure that breaks the rule, or nil. No text is played twice with the
 // same seed.
-func (s *shrinker) broken(lines []string, seeds int) *world.Failure {
-	if s.sound && !sound(lines) {
+func (s *shrinker) findFailure(lines []string, seeds int) *world.Failure {
+	if s.mustBeSound && !isSound(lines) {
 		return nil
 	}
-	for seed := s.seed; seed < s.seed+uint64(seeds) && (seed == s.seed || !s.late()); seed++ {
+	for seed := s.seed; seed < s.seed+uint64(seeds) && (seed == s.seed || !s.expired()); seed++ {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%d\n%s", seed, strings.Join(lines, "\n")))
 		if _, ok := s.passed.Load(sum); ok {
 			continue
 		}
-		if f := s.brokenWith(lines, seed, 1); f != nil {
+		if f := s.runSeed(lines, seed, 1); f != nil {
 			return f
 		}
 		s.passed.Store(sum, true)
@@ -193,18 +193,18 @@ func (s *shrinker) broken(lines []string, seeds int) *world.Failure {
 	return nil
 }
 
-// brokenWith plays a scenario with one seed. It gives up when the run takes
+// runSeed plays a scenario with one seed. It gives up when the run takes
 // much longer than the run that is known to break the rule: times is how much
 // longer.
-func (s *shrinker) brokenWith(lines []string, seed uint64, times int) *world.Failure {
+func (s *shrinker) runSeed(lines []string, seed uint64, slack int) *world.Failure {
 	sc, err := scenario.Parse("shrunk", strings.Join(lines, "\n"))
 	if err != nil {
 		return nil
 	}
 	o := world.Options{Seed: seed, Tamper: s.tamper}
 	if f := s.fail; f != nil {
-		o.Until = time.Duration(times) * (f.At + f.At/4 + 2*time.Second)
-		o.MaxEvents = times * (2*f.Events + 10_000)
+		o.Until = time.Duration(slack) * (f.At + f.At/4 + 2*time.Second)
+		o.MaxEvents = slack * (2*f.Events + 10_000)
 	}
 	r, err := world.Play(sc, o)
 	if err != nil || r.Failure == nil || r.Failure.Rule != s.rule {
@@ -213,19 +213,19 @@ func (s *shrinker) brokenWith(lines []string, seed uint64, times int) *world.Fai
 	return r.Failure
 }
 
-// first plays n candidates in parallel, each with the given number of seeds. It
+// keepFirstFailing plays n candidates in parallel, each with the given number of seeds. It
 // keeps the first candidate that breaks the rule, and returns its number.
-func (s *shrinker) first(n, seeds int, candidate func(i int) []string) (kept int, ok bool) {
+func (s *shrinker) keepFirstFailing(n, seeds int, candidate func(i int) []string) (kept int, ok bool) {
 	var lines []string
 	var fail *world.Failure
 	search.InOrder(0, func(i int) func() bool {
-		if i >= n || s.late() {
+		if i >= n || s.expired() {
 			return nil
 		}
 		tried := candidate(i)
 		var f *world.Failure
 		if tried != nil {
-			f = s.broken(tried, seeds)
+			f = s.findFailure(tried, seeds)
 		}
 		return func() bool {
 			s.tries++
@@ -241,7 +241,7 @@ func (s *shrinker) first(n, seeds int, candidate func(i int) []string) (kept int
 
 // try keeps a candidate if it breaks the rule, and reports whether it does.
 func (s *shrinker) try(lines []string) bool {
-	_, ok := s.first(1, 1, func(int) []string { return lines })
+	_, ok := s.keepFirstFailing(1, 1, func(int) []string { return lines })
 	return ok
 }
 
@@ -249,19 +249,19 @@ func (s *shrinker) try(lines []string) bool {
 // tried. Removing a line changes the timing of everything else, so a candidate
 // may break the rule with one seed and not with another. When there are few
 // candidates, each removes much and is worth more seeds.
-func (s *shrinker) seedsFor(n int) int { return max(1, s.luck) * max(1, seedsOfAll/max(1, n)) }
+func (s *shrinker) seedsFor(n int) int { return max(1, s.minSeeds) * max(1, seedBudget/max(1, n)) }
 
-// seedsOfAll is the number of seeds that the candidates share.
-const seedsOfAll = 16
+// seedBudget is the number of seeds that the candidates share.
+const seedBudget = 16
 
-// cutEnd replaces the steps after the failure by a wait. Steps that check or
+// truncate replaces the steps after the failure by a wait. Steps that check or
 // request something stay, because they may be what fails.
-func (s *shrinker) cutEnd() {
+func (s *shrinker) truncate() {
 	end := len(s.lines)
-	for end > 0 && atOf(s.lines[end-1]) == 0 {
+	for end > 0 && timeOf(s.lines[end-1]) == 0 {
 		end--
 	}
-	for end > 0 && atOf(s.lines[end-1]) > s.fail.At {
+	for end > 0 && timeOf(s.lines[end-1]) > s.fail.At {
 		end--
 	}
 	s.try(append(slices.Clone(s.lines[:end]), fmt.Sprintf("at %v wait 1s", s.fail.At.Truncate(time.Millisecond)+time.Second)))
@@ -271,11 +271,11 @@ func (s *shrinker) cutEnd() {
 // so on to single lines (Zeller and Hildebrandt, "Simplifying and Isolating
 // Failure-Inducing Input", TSE 2002).
 func (s *shrinker) dropLines() {
-	for size := len(s.lines) / 2; size > 0 && !s.late(); size = min(size/2, len(s.lines)/2) {
+	for size := len(s.lines) / 2; size > 0 && !s.expired(); size = min(size/2, len(s.lines)/2) {
 		for from := 0; from < len(s.lines); {
 			lines := s.lines
 			seeds := s.seedsFor(max(1, len(lines)/size))
-			i, ok := s.first((len(lines)-from+size-1)/size, seeds, func(i int) []string {
+			i, ok := s.keepFirstFailing((len(lines)-from+size-1)/size, seeds, func(i int) []string {
 				at := from + i*size
 				return slices.Concat(lines[:at], lines[min(at+size, len(lines)):])
 			})

@@ -15,9 +15,9 @@ import (
 	"praetor/sim/world"
 )
 
-// TestAFailureShrinksToWhatMatters: a random run with a planted bug becomes a
+// TestShrinkKeepsViolation: a random run with a planted bug becomes a
 // few lines that break the same rule and say so.
-func TestAFailureShrinksToWhatMatters(t *testing.T) {
+func TestShrinkKeepsViolation(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		tamper world.Tamper
@@ -35,7 +35,7 @@ func TestAFailureShrinksToWhatMatters(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := failing(t, c.tamper)
+			s := firstFailingRun(t, c.tamper)
 			s.shrink()
 			text := s.scenario()
 			if n := s.size(); n.Faults > c.want.Faults || n.Nodes > c.want.Nodes || n.Requests > c.want.Requests {
@@ -50,7 +50,7 @@ func TestAFailureShrinksToWhatMatters(t *testing.T) {
 				t.Errorf("%v %v, want %q:\n%s", err, r.Failure, s.rule, text)
 			}
 			for _, edit := range []string{"agents 1", "network delay=300us"} { // that have nothing to do with it
-				if s.brokenWith(slices.Insert(slices.Clone(s.lines), s.setup(), edit), s.seed, 2) == nil {
+				if s.runSeed(slices.Insert(slices.Clone(s.lines), s.setupLen(), edit), s.seed, 2) == nil {
 					t.Errorf("with %q it breaks the rule no more:\n%s", edit, text)
 				}
 			}
@@ -61,12 +61,12 @@ func TestAFailureShrinksToWhatMatters(t *testing.T) {
 	}
 }
 
-// failing returns the first random run that a bug makes fail, to be shrunk.
-func failing(t *testing.T, bug world.Tamper) *shrinker {
+// firstFailingRun returns the first random run that a bug makes fail, to be shrunk.
+func firstFailingRun(t *testing.T, bug world.Tamper) *shrinker {
 	t.Helper()
 	for seed := uint64(1); seed <= 50; seed++ {
 		s := &shrinker{seed: seed, tamper: func() world.Tamper { return bug }}
-		if s.begin(random.Scenario(random.All, seed)) == nil {
+		if s.load(random.Scenario(random.All, seed)) == nil {
 			return s
 		}
 	}
@@ -74,9 +74,9 @@ func failing(t *testing.T, bug world.Tamper) *shrinker {
 	return nil
 }
 
-// TestNamedRequestsAreThoseOfTheWorkloads: the run in which each request has a
+// TestNamedRequestsReproduceWorkloads: the run in which each request has a
 // line of its own writes the same at the same times.
-func TestNamedRequestsAreThoseOfTheWorkloads(t *testing.T) {
+func TestNamedRequestsReproduceWorkloads(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs random scenarios")
 	for _, workload := range []string{
 		"clients 2 keys=2 think=100ms size=100",
@@ -87,19 +87,19 @@ func TestNamedRequestsAreThoseOfTheWorkloads(t *testing.T) {
 	} {
 		text := "servers 3 expect=3; agents 1; at 5s " + workload + "; at 7s crash leader; at 10s stop; at 12s wait 1s"
 		s := &shrinker{seed: 1, lines: strings.Split(text, "; ")}
-		named := s.named("")
+		named := s.withNamedRequests("")
 		if slices.ContainsFunc(named, func(line string) bool { return workloadOf(line) != "" }) || len(named) < 15 {
 			t.Errorf("%s: became %d lines", workload, len(named))
 		}
-		got, want := appended(t, named), appended(t, s.lines)
+		got, want := appendEvents(t, named), appendEvents(t, s.lines)
 		if len(want) < 20 || !slices.Equal(got, want) {
 			t.Errorf("%s: %d appends became %d:\n%s", workload, len(want), len(got), strings.Join(named, "\n"))
 		}
 	}
 }
 
-// appended plays the lines, and returns what was appended to logs, and when.
-func appended(t *testing.T, lines []string) (out []string) {
+// appendEvents plays the lines, and returns what was appended to logs, and when.
+func appendEvents(t *testing.T, lines []string) (out []string) {
 	t.Helper()
 	sc, err := scenario.Parse("test", strings.Join(lines, "\n"))
 	if err != nil {
@@ -117,9 +117,9 @@ func appended(t *testing.T, lines []string) (out []string) {
 	return out
 }
 
-// TestWhatALineDrawsStaysWhenOthersGo: were it to go by the number of the line,
+// TestDrawIsIndependentOfLineNumber: were it to go by the number of the line,
 // to drop any line before it would draw anew.
-func TestWhatALineDrawsStaysWhenOthersGo(t *testing.T) {
+func TestDrawIsIndependentOfLineNumber(t *testing.T) {
 	for line, want := range map[string]string{
 		"at 7s partition halves":             "at 7s partition halves draw=9",
 		"when any leads: partition ring":     "when any leads: partition ring draw=9",
@@ -150,7 +150,7 @@ func TestWhatALineDrawsStaysWhenOthersGo(t *testing.T) {
 	}
 }
 
-func TestValuesBecomeSimpler(t *testing.T) {
+func TestSimplerThan(t *testing.T) {
 	for value, want := range map[string]string{
 		"5.113097s": "10s 5s 6s 5.1s 5.2s 5.11s 5.12s 5.113s 5.114s 5.1131s 5.11309s",
 		"137µs":     "100µs 200µs 130µs 140µs",
@@ -165,24 +165,24 @@ func TestValuesBecomeSimpler(t *testing.T) {
 	}
 }
 
-func TestAStepWaitsForItsTimeOnly(t *testing.T) {
+func TestTimePrefix(t *testing.T) {
 	for line, want := range map[string]time.Duration{
 		"at 5.1s crash n1": 5100 * time.Millisecond, "crash n1": 0, "at noon crash n1": 0, "wait 5s": 0,
 	} {
-		if got := atOf(line); got != want {
+		if got := timeOf(line); got != want {
 			t.Errorf("%q: %v, want %v", line, got, want)
 		}
 	}
-	if got := moved("at 5s crash n1", time.Second); got != "at 1s crash n1" {
+	if got := withTime("at 5s crash n1", time.Second); got != "at 1s crash n1" {
 		t.Error(got)
 	}
 }
 
-// TestAClusterStaysOneCluster: a shrunk run must not break the rule because
+// TestRoundValuesKeepsBootstrapExpect: a shrunk run must not break the rule because
 // several clusters were founded.
-func TestAClusterStaysOneCluster(t *testing.T) {
+func TestRoundValuesKeepsBootstrapExpect(t *testing.T) {
 	s := &shrinker{seed: 1, rule: "what the scenario expects", lines: []string{"servers 3 expect=3", "at 1.234s expect no leader"}}
-	s.fail = s.broken(s.lines, 1)
+	s.fail = s.findFailure(s.lines, 1)
 	if s.fail == nil {
 		t.Fatal("no leader after a second")
 	}
@@ -192,12 +192,12 @@ func TestAClusterStaysOneCluster(t *testing.T) {
 	}
 }
 
-// TestAgentsShrinkToThoseThatMatter: what was done to agents that are no more is
+// TestFewerAgents: what was done to agents that are no more is
 // done to nobody, or to others.
-func TestAgentsShrinkToThoseThatMatter(t *testing.T) {
+func TestFewerAgents(t *testing.T) {
 	s := &shrinker{seed: 1, rule: "what the scenario expects", lines: []string{
 		"servers 1 expect=1", "agents 16", "at 3s crash a9", "at 4s kill a2", "at 5s expect down n1"}}
-	s.fail = s.broken(s.lines, 1)
+	s.fail = s.findFailure(s.lines, 1)
 	if s.fail == nil {
 		t.Fatal("n1 is up")
 	}
@@ -213,35 +213,35 @@ func TestAgentsShrinkToThoseThatMatter(t *testing.T) {
 	}
 }
 
-// TestWhatIsSaidOfOtherRunsWasPlayed: also if shrinking took all of the time.
-func TestWhatIsSaidOfOtherRunsWasPlayed(t *testing.T) {
+// TestRobustnessRunsIgnoreDeadline: also if shrinking took all of the time.
+func TestRobustnessRunsIgnoreDeadline(t *testing.T) {
 	s := &shrinker{seed: 1, rule: "what the scenario expects", lines: []string{"servers 1 expect=1", "at 2s expect no leader"}}
-	s.fail = s.broken(s.lines, 1)
+	s.fail = s.findFailure(s.lines, 1)
 	s.deadline = time.Unix(0, 0)
 	if text := s.scenario(); !strings.Contains(text, "# with 20 of 20 other seeds, and with 20 of 20 slightly") {
 		t.Errorf("it is said of them:\n%s", text)
 	}
 }
 
-// TestACandidateThatNeedsAnotherSeedGetsIt: the fewer lines are left, the more a
+// TestCandidateAdoptsFailingSeed: the fewer lines are left, the more a
 // failure depends on what the seed draws.
-func TestACandidateThatNeedsAnotherSeedGetsIt(t *testing.T) {
+func TestCandidateAdoptsFailingSeed(t *testing.T) {
 	s := &shrinker{rule: "what the scenario expects", lines: []string{"servers 3 expect=3", "at 2s crash n1", "at 5s expect leader n2 within 1s"}}
-	fails := func(seed uint64) bool { return s.brokenWith(s.lines, seed, 1) != nil }
+	fails := func(seed uint64) bool { return s.runSeed(s.lines, seed, 1) != nil }
 	for s.seed = 1; fails(s.seed) || !fails(s.seed+1); s.seed++ {
 	}
-	well := s.seed
+	passingSeed := s.seed
 	if s.try(s.lines) {
 		t.Fatal("n2 does not lead with this seed")
 	}
-	if _, ok := s.first(1, 2, func(int) []string { return s.lines }); !ok || s.seed != well+1 {
-		t.Errorf("the seed is %d, want %d", s.seed, well+1)
+	if _, ok := s.keepFirstFailing(1, 2, func(int) []string { return s.lines }); !ok || s.seed != passingSeed+1 {
+		t.Errorf("the seed is %d, want %d", s.seed, passingSeed+1)
 	}
 }
 
-// TestFaultsEndBeforeQuiet: that a world in trouble is not quiet
+// TestIsSound: that a world in trouble is not quiet
 // shows nothing.
-func TestFaultsEndBeforeQuiet(t *testing.T) {
+func TestIsSound(t *testing.T) {
 	for text, want := range map[string]bool{
 		"servers 3; quiet 30s":                                           true,
 		"servers 3; crash n1; recover all; progress; quiet 30s":          true,
@@ -257,19 +257,19 @@ func TestFaultsEndBeforeQuiet(t *testing.T) {
 		"servers 3; expect leader within 5s":                             false,
 		"expect leader within 5s":                                        false,
 	} {
-		if got := sound(strings.Split(text, "; ")); got != want {
+		if got := isSound(strings.Split(text, "; ")); got != want {
 			t.Errorf("%s: %v", text, got)
 		}
 	}
-	s := &shrinker{seed: 1, rule: "all servers catch up", sound: true}
-	if s.broken([]string{"servers 3 expect=3", "at 2s crash follower", "at 3s quiet 1s"}, 1) != nil {
+	s := &shrinker{seed: 1, rule: "all servers catch up", mustBeSound: true}
+	if s.findFailure([]string{"servers 3 expect=3", "at 2s crash follower", "at 3s quiet 1s"}, 1) != nil {
 		t.Error("one that is down need not catch up")
 	}
 }
 
-// TestARunThatNeverEndsIsGivenUp: a bug may let events come without end while no
+// TestMaxEventsStopsRun: a bug may let events come without end while no
 // time passes.
-func TestARunThatNeverEndsIsGivenUp(t *testing.T) {
+func TestMaxEventsStopsRun(t *testing.T) {
 	sc, err := scenario.Parse("test", "servers 3 expect=3\nwait 1h")
 	if err != nil {
 		t.Fatal(err)

@@ -12,18 +12,18 @@ import (
 	"praetor/sim/world"
 )
 
-// waitForEvents lets steps wait for an event instead of a time. If several
+// useTriggers lets steps wait for an event instead of a time. If several
 // events are possible, it keeps the one with which the rule breaks under the
 // most other seeds: that one explains best why the step matters.
-func (s *shrinker) waitForEvents() {
-	best := s.otherSeeds(s.lines, trialSeeds)
-	for i := 0; i < len(s.lines) && !s.late(); i++ {
-		if atOf(s.lines[i]) == 0 || !trappable(stepOf(s.lines[i])) {
+func (s *shrinker) useTriggers() {
+	best := s.countSeedFailures(s.lines, trialSeeds)
+	for i := 0; i < len(s.lines) && !s.expired(); i++ {
+		if timeOf(s.lines[i]) == 0 || !canTrigger(stepOf(s.lines[i])) {
 			continue
 		}
 		var kept []string
-		for _, lines := range s.breaking(s.trapped(i)) {
-			if n := s.otherSeeds(lines, trialSeeds); n > best || n == best && kept == nil {
+		for _, lines := range s.filterFailing(s.triggerVariants(i)) {
+			if n := s.countSeedFailures(lines, trialSeeds); n > best || n == best && kept == nil {
 				best, kept = n, lines
 			}
 		}
@@ -37,29 +37,29 @@ func (s *shrinker) waitForEvents() {
 // trialSeeds is the number of other seeds with which an event is tried.
 const trialSeeds = 8
 
-// trappable reports whether a trap can run a step.
-func trappable(step string) bool {
+// canTrigger reports whether a trap can run a step.
+func canTrigger(step string) bool {
 	st, err := scenario.ParseStep(step)
 	return err == nil && st.Verb != "when" && (!st.Waits() || st.Named["nowait"] == "1")
 }
 
-// otherSeeds plays the lines with n other seeds, and returns how many of them
+// countSeedFailures plays the lines with n other seeds, and returns how many of them
 // break the rule.
-func (s *shrinker) otherSeeds(lines []string, n int) int {
-	return s.count(n, func(i int) *world.Failure { return s.brokenWith(lines, s.seed+1+uint64(i), 2) })
+func (s *shrinker) countSeedFailures(lines []string, n int) int {
+	return s.countFailures(n, func(i int) *world.Failure { return s.runSeed(lines, s.seed+1+uint64(i), 2) })
 }
 
-// breaking returns the candidates that break the rule.
-func (s *shrinker) breaking(all [][]string) (kept [][]string) {
+// filterFailing returns the candidates that break the rule.
+func (s *shrinker) filterFailing(candidates [][]string) (kept [][]string) {
 	search.InOrder(0, func(i int) func() bool {
-		if i >= len(all) || s.late() {
+		if i >= len(candidates) || s.expired() {
 			return nil
 		}
-		f := s.broken(all[i], 1)
+		f := s.findFailure(candidates[i], 1)
 		return func() bool {
 			s.tries++
 			if f != nil {
-				kept = append(kept, all[i])
+				kept = append(kept, candidates[i])
 			}
 			return true
 		}
@@ -67,27 +67,27 @@ func (s *shrinker) breaking(all [][]string) (kept [][]string) {
 	return kept
 }
 
-// count returns how many of n plays break the rule.
-func (s *shrinker) count(n int, play func(i int) *world.Failure) (broken int) {
+// countFailures returns how many of n plays break the rule.
+func (s *shrinker) countFailures(n int, run func(i int) *world.Failure) (failures int) {
 	search.InOrder(0, func(i int) func() bool {
-		if i >= n || s.late() {
+		if i >= n || s.expired() {
 			return nil
 		}
-		f := play(i)
+		f := run(i)
 		return func() bool {
 			s.tries++
 			if f != nil {
-				broken++
+				failures++
 			}
 			return true
 		}
 	})
-	return broken
+	return failures
 }
 
-// trapped returns variants of the lines in which line i waits for one of the
+// triggerVariants returns variants of the lines in which line i waits for one of the
 // events that happened before it.
-func (s *shrinker) trapped(i int) (all [][]string) {
+func (s *shrinker) triggerVariants(i int) (variants [][]string) {
 	sc, err := scenario.Parse("shrunk", strings.Join(s.lines, "\n"))
 	if err != nil {
 		return nil
@@ -96,7 +96,7 @@ func (s *shrinker) trapped(i int) (all [][]string) {
 	if err != nil {
 		return nil
 	}
-	at, step := atOf(s.lines[i]), stepOf(s.lines[i])
+	at, step := timeOf(s.lines[i]), stepOf(s.lines[i])
 	for _, m := range lastEvents(r.Record, at) {
 		for _, after := range []time.Duration{0, (at - m.at).Round(time.Millisecond), at - m.at} {
 			wait := ""
@@ -104,17 +104,17 @@ func (s *shrinker) trapped(i int) (all [][]string) {
 				wait = fmt.Sprintf(", after %v", after)
 			}
 			lines := slices.Delete(slices.Clone(s.lines), i, i+1)
-			trap := fmt.Sprintf("when %s%s: %s", m.condition, wait, m.step(step))
-			all = append(all, slices.Insert(lines, s.setup(), trap))
+			trigger := fmt.Sprintf("when %s%s: %s", m.condition, wait, m.step(step))
+			variants = append(variants, slices.Insert(lines, s.setupLen(), trigger))
 		}
 	}
-	return all
+	return variants
 }
 
-// setup returns the number of lines before the first one that takes time.
-func (s *shrinker) setup() int { return setupOf(s.lines) }
+// setupLen returns the number of lines before the first one that takes time.
+func (s *shrinker) setupLen() int { return setupLenOf(s.lines) }
 
-func setupOf(lines []string) int {
+func setupLenOf(lines []string) int {
 	n := slices.IndexFunc(lines, func(line string) bool {
 		st, err := scenario.ParseStep(line)
 		return err != nil || st.At > 0 || st.Waits()
@@ -157,10 +157,10 @@ func lastEvents(r *story.Record, until time.Duration) (out []waypoint) {
 			continue
 		}
 		name := r.HostName(e.Host)
-		for _, who := range []string{name, "any"} {
-			key := who + " " + verb
+		for _, selector := range []string{name, "any"} {
+			key := selector + " " + verb
 			counts[key]++
-			w := waypoint{at: e.At, host: name, condition: key, any: who == "any"}
+			w := waypoint{at: e.At, host: name, condition: key, any: selector == "any"}
 			if e.Kind == story.Append || e.Kind == story.Commit {
 				w.condition = fmt.Sprintf("%s %d", key, e.About.Last)
 			} else if counts[key] > 1 {

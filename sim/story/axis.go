@@ -21,44 +21,44 @@ type gap struct {
 }
 
 const (
-	axisStart  = 18.0 // before the first event
-	axisFlight = 72.0 // for the time that a message takes
-	axisLeast  = 5.0  // between two events that are not at the same time
-	axisBreak  = 64.0 // for a break
+	axisStart   = 18.0 // before the first event
+	axisLatency = 72.0 // for the time that a message takes
+	axisMinStep = 5.0  // between two events that are not at the same time
+	axisBreak   = 64.0 // for a break
 )
 
 // newAxis returns the axis on which the times have a place. What takes three
 // times as long as a message is a break.
-func newAxis(times []time.Duration, flight time.Duration) *axis {
+func newAxis(times []time.Duration, latency time.Duration) *axis {
 	slices.Sort(times)
 	a := &axis{times: slices.Compact(times)}
 	x := axisStart
 	for i, t := range a.times {
 		if i > 0 {
 			switch d := t - a.times[i-1]; {
-			case d > 3*flight:
+			case d > 3*latency:
 				a.breaks = append(a.breaks, gap{a.times[i-1], t, x + axisBreak/2})
 				x += axisBreak
 			default:
-				x += max(axisLeast, axisFlight*float64(d)/float64(flight))
+				x += max(axisMinStep, axisLatency*float64(d)/float64(latency))
 			}
 		}
 		a.xs = append(a.xs, x)
 	}
-	a.scale(max(1, min(2, axisFull/x)))
+	a.scale(max(1, min(2, axisFullWidth/x)))
 	return a
 }
 
-// axisFull is the width that a picture of little is stretched to.
-const axisFull = 1180.0
+// axisFullWidth is the width that a picture of little is stretched to.
+const axisFullWidth = 1180.0
 
 // scale stretches or shrinks the axis.
-func (a *axis) scale(by float64) {
+func (a *axis) scale(factor float64) {
 	for i := range a.xs {
-		a.xs[i] = axisStart + (a.xs[i]-axisStart)*by
+		a.xs[i] = axisStart + (a.xs[i]-axisStart)*factor
 	}
 	for i := range a.breaks {
-		a.breaks[i].x = axisStart + (a.breaks[i].x-axisStart)*by
+		a.breaks[i].x = axisStart + (a.breaks[i].x-axisStart)*factor
 	}
 }
 
@@ -75,12 +75,12 @@ func (a *axis) x(t time.Duration) float64 {
 	case i == len(a.times):
 		return a.xs[i-1]
 	}
-	part := float64(t-a.times[i-1]) / float64(a.times[i]-a.times[i-1])
-	return a.xs[i-1] + part*(a.xs[i]-a.xs[i-1])
+	fraction := float64(t-a.times[i-1]) / float64(a.times[i]-a.times[i-1])
+	return a.xs[i-1] + fraction*(a.xs[i]-a.xs[i-1])
 }
 
-// broken reports whether there is a break between two times.
-func (a *axis) broken(from, to time.Duration) bool {
+// hasBreak reports whether there is a break between two times.
+func (a *axis) hasBreak(from, to time.Duration) bool {
 	return slices.ContainsFunc(a.breaks, func(b gap) bool { return from <= b.from && b.to <= to })
 }
 

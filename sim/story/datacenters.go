@@ -10,22 +10,22 @@ import (
 // do with each other: requests that travel, and who is cut off. The elections and the
 // log of each are left out.
 
-// several reports whether the run has several datacenters.
-func (r *Record) several() bool { return len(r.Datacenters) > 0 && r.Datacenters[0] != "" }
+// multiDatacenter reports whether the run has several datacenters.
+func (r *Record) multiDatacenter() bool { return len(r.Datacenters) > 0 && r.Datacenters[0] != "" }
 
-// between returns the record with only what a picture of several datacenters shows. All
+// crossDatacenter returns the record with only what a picture of several datacenters shows. All
 // else is of the kind Other, so that each event keeps its number.
-func (r *Record) between() *Record {
+func (r *Record) crossDatacenter() *Record {
 	b := &Record{Hosts: r.Hosts, Datacenters: r.Datacenters, Events: slices.Clone(r.Events)}
 	for i := range b.Events {
-		if e := &b.Events[i]; !r.isBetween(e) {
+		if e := &b.Events[i]; !r.isCrossDatacenter(e) {
 			e.Kind = Other
 		}
 	}
 	return b
 }
 
-func (r *Record) isBetween(e *Event) bool {
+func (r *Record) isCrossDatacenter(e *Event) bool {
 	switch e.Kind {
 	case Step, Ask, Answer, Crash, Stop, Broken:
 		return true
@@ -34,31 +34,31 @@ func (r *Record) isBetween(e *Event) bool {
 	case Cut, Heal:
 		return r.Datacenters[e.Host] != r.Datacenters[e.Peer]
 	case Send:
-		return ofUser(e)
+		return isUserMessage(e)
 	case Receive, Drop, Stall:
-		return e.Cause > 0 && ofUser(r.Event(e.Cause))
+		return e.Cause > 0 && isUserMessage(r.Event(e.Cause))
 	}
 	return false
 }
 
-// ofUser reports whether a message belongs to a user's request, and not to those that
+// isUserMessage reports whether a message belongs to a user's request, and not to those that
 // agents make to keep the catalog up to date.
-func ofUser(sent *Event) bool {
-	verb, what, _ := strings.Cut(sent.Text, ": ")
-	what, _, _ = strings.Cut(what, " ")
-	return (verb == "asks" || verb == "answers") && !slices.Contains([]string{"write", "registered", "node", "instances"}, what)
+func isUserMessage(sent *Event) bool {
+	direction, name, _ := strings.Cut(sent.Text, ": ")
+	name, _, _ = strings.Cut(name, " ")
+	return (direction == "asks" || direction == "answers") && !slices.Contains([]string{"write", "registered", "node", "instances"}, name)
 }
 
 // site is where a datacenter is in the picture.
 type site struct {
 	name       string
 	first, end int // its lanes
-	dark       []stretch
+	isolated   []timeRange
 }
 
 // sites finds the datacenters among the lanes, and when each was cut off from all others.
 func (p *picture) sites() (list []site) {
-	if !p.record.several() {
+	if !p.record.multiDatacenter() {
 		return nil
 	}
 	for lane, h := range p.lanes {
@@ -69,13 +69,13 @@ func (p *picture) sites() (list []site) {
 		list[len(list)-1].end = lane + 1
 	}
 	for i := range list {
-		list[i].dark = p.record.darkness(list[i].name, p.from, p.to)
+		list[i].isolated = p.record.isolationPeriods(list[i].name, p.from, p.to)
 	}
 	return list
 }
 
-// darkness returns when all links between a datacenter and the others were cut.
-func (r *Record) darkness(name string, from, to time.Duration) (list []stretch) {
+// isolationPeriods returns when all links between a datacenter and the others were cut.
+func (r *Record) isolationPeriods(name string, from, to time.Duration) (list []timeRange) {
 	inside := 0
 	for _, dc := range r.Datacenters {
 		if dc == name {
@@ -97,25 +97,25 @@ func (r *Record) darkness(name string, from, to time.Duration) (list []stretch) 
 		case cut == all:
 			since = e.At
 		case since >= 0:
-			list, since = append(list, stretch{max(since, from), min(e.At, to)}), -1
+			list, since = append(list, timeRange{max(since, from), min(e.At, to)}), -1
 		}
 	}
 	if since >= 0 {
-		list = append(list, stretch{max(since, from), to})
+		list = append(list, timeRange{max(since, from), to})
 	}
-	return slices.DeleteFunc(list, func(s stretch) bool { return s.from >= s.to })
+	return slices.DeleteFunc(list, func(s timeRange) bool { return s.from >= s.to })
 }
 
 // drawSites draws a box around the lanes of each datacenter, and shades it while it is
 // dark.
 func (c *canvas) drawSites() {
-	for _, s := range c.places {
+	for _, s := range c.siteBoxes {
 		top, bottom := c.laneY[s.first]-26, c.laneY[s.end-1]+18
-		c.put(`<g class="site"><rect x="4" y="%.1f" width="%.1f" height="%.1f" rx="8"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
-			top, c.wide-16, bottom-top, gutter, top+15, s.name)
-		for _, d := range s.dark {
-			x0, x1 := c.x(d.from), c.until(d.to)
-			c.put(`<g class="dark"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", x0, top, x1-x0, bottom-top)
+		c.printf(`<g class="site"><rect x="4" y="%.1f" width="%.1f" height="%.1f" rx="8"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
+			top, c.width-16, bottom-top, gutter, top+15, s.name)
+		for _, d := range s.isolated {
+			x0, x1 := c.x(d.from), c.endX(d.to)
+			c.printf(`<g class="dark"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", x0, top, x1-x0, bottom-top)
 			c.captions = append(c.captions, caption{"dark", s.name + " is dark", x0, x1, top + 15})
 		}
 	}
@@ -125,7 +125,7 @@ func (c *canvas) drawSites() {
 // for all.
 func (p *picture) laneName(h int) string {
 	name := p.record.HostName(h)
-	if p.record.several() {
+	if p.record.multiDatacenter() {
 		name = strings.TrimSuffix(name, "."+p.record.Datacenters[h])
 	}
 	return name

@@ -12,8 +12,8 @@ import (
 //go:embed details.css
 var detailsStyle string
 
-// mostStretches bounds a picture of gossip, whose messages mostDrawn does not count.
-const mostStretches = 40
+// maxTimeRanges bounds a picture of gossip, whose messages maxDrawn does not count.
+const maxTimeRanges = 40
 
 // style returns the style sheet for a picture of the record.
 func (r *Record) style() string {
@@ -23,9 +23,9 @@ func (r *Record) style() string {
 	return pictureStyle
 }
 
-// interestInDetail adds to interest. Probes are of interest only in a run without
+// detailInterest adds to interest. Probes are of interest only in a run without
 // elections.
-func (r *Record) interestInDetail(e *Event, elects bool) int {
+func (r *Record) detailInterest(e *Event, hasElections bool) int {
 	switch {
 	case !r.Detailed:
 		return 0
@@ -35,7 +35,7 @@ func (r *Record) interestInDetail(e *Event, elects bool) int {
 		return 4
 	case e.Kind == Commit, e.Kind == Start:
 		return 2
-	case elects:
+	case hasElections:
 		return 0
 	case strings.HasPrefix(e.About.Label, "ping-req"), e.Kind == Drop && e.About.Label == "ping":
 		return 3

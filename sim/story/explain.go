@@ -43,81 +43,81 @@ type Explanation struct {
 	Past   int      // how many events are in the breach's causal past
 }
 
-// mostLines is how long an explanation may be.
-const mostLines = 30
+// maxLines is how long an explanation may be.
+const maxLines = 30
 
 // Explain finds out how a breach came about.
 func Explain(r *Record, b Breach) *Explanation {
-	s := &slice{record: r, breach: b, past: past(r, b)}
-	x := &Explanation{Breach: b, Lines: s.lines(s.choose(mostLines)), Past: s.past.size}
+	s := &explainer{record: r, breach: b, past: causalPast(r, b)}
+	x := &Explanation{Breach: b, Lines: s.lines(s.choose(maxLines)), Past: s.past.size}
 	for _, h := range b.Hosts {
 		x.Hosts = append(x.Hosts, r.HostName(h))
 	}
 	return x
 }
 
-// cone is a set of events.
-type cone struct {
-	in   []bool // by number
+// eventSet is a set of events.
+type eventSet struct {
+	has  []bool // by number
 	size int
 }
 
-func (c *cone) add(id int) {
-	if id > 0 && !c.in[id] {
-		c.in[id] = true
+func (c *eventSet) add(id int) {
+	if id > 0 && !c.has[id] {
+		c.has[id] = true
 		c.size++
 	}
 }
 
-// past returns the causal past of a breach: the smallest set that has the last
+// causalPast returns the causal past of a breach: the smallest set that has the last
 // events of the hosts involved and, with each event, its cause and the event
 // before it on its host ("happened before", Lamport 1978), and the same for
 // what clients were told that the breach is about.
-func past(r *Record, b Breach) *cone {
-	c := &cone{in: make([]bool, len(r.Events)+1)}
+func causalPast(r *Record, b Breach) *eventSet {
+	c := &eventSet{has: make([]bool, len(r.Events)+1)}
 	c.add(b.Event)
-	before := previous(r, b.Event)
+	order := newHostOrder(r, b.Event)
 	for _, h := range b.Hosts {
-		c.add(before.last[h])
+		c.add(order.last[h])
 	}
 	for id := b.Event; id > 0; id-- {
-		if b.decided(r.Event(id)) {
+		if b.concernsResponse(r.Event(id)) {
 			c.add(id)
 		}
-		if c.in[id] {
+		if c.has[id] {
 			c.add(r.Event(id).Cause)
-			c.add(before.of[id])
+			c.add(order.prev[id])
 		}
 	}
 	return c
 }
 
-// order is the order of the events of each host.
-type order struct {
-	of   []int       // by number: the event before it on its host, or 0
+// hostOrder is the order of the events of each host.
+type hostOrder struct {
+	prev []int       // by number: the event before it on its host, or 0
 	last map[int]int // by host: its last event
 }
 
-func previous(r *Record, end int) order {
-	o := order{of: make([]int, end+1), last: map[int]int{}}
+func newHostOrder(r *Record, end int) hostOrder {
+	o := hostOrder{prev: make([]int, end+1), last: map[int]int{}}
 	for id := 1; id <= end; id++ {
 		h := r.Event(id).Host
-		o.of[id] = o.last[h]
+		o.prev[id] = o.last[h]
 		o.last[h] = id
 	}
 	return o
 }
 
-// slice is an explanation in the making.
-type slice struct {
+// explainer is an explanation in the making.
+type explainer struct {
 	record *Record
 	breach Breach
-	past   *cone
+	past   *eventSet
 }
 
 // root returns the event that began what a host did in one go: the arrival of a
 // message, a tick, a sync, a request; or the event itself.
-func (s *slice) root(id int) int {
+func (s *explainer) root(id int) int {
 	for {
 		e := s.record.Event(id)
 		switch e.Kind {
@@ -133,25 +133,25 @@ func (s *slice) root(id int) int {
 
 // choose returns the events to tell, in order: those that weigh most, of the
 // same weight the later ones, as long as they fit on so many lines.
-func (s *slice) choose(lines int) []int {
-	type weighed struct{ id, weight int }
-	var all []weighed
+func (s *explainer) choose(lines int) []int {
+	type weighted struct{ id, weight int }
+	var all []weighted
 	for id := 1; id <= s.breach.Event; id++ {
 		if w := s.weight(s.record.Event(id)); w > 0 {
-			all = append(all, weighed{id, w})
+			all = append(all, weighted{id, w})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b weighed) int {
+	slices.SortStableFunc(all, func(a, b weighted) int {
 		return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(b.id, a.id))
 	})
-	told := map[int]bool{}
+	shown := map[int]bool{}
 	var chosen []int
 	for _, c := range all {
 		root := s.root(c.id)
-		if !told[root] && (len(told) == lines || c.weight <= faint && len(told) >= lines/2) {
+		if !shown[root] && (len(shown) == lines || c.weight <= weightFaint && len(shown) >= lines/2) {
 			continue
 		}
-		told[root] = true
+		shown[root] = true
 		chosen = append(chosen, c.id)
 	}
 	slices.Sort(chosen)
@@ -159,23 +159,23 @@ func (s *slice) choose(lines int) []int {
 }
 
 // lines puts events that a host did in one go on one line each.
-func (s *slice) lines(chosen []int) []Line {
+func (s *explainer) lines(chosen []int) []Line {
 	var lines []Line
-	at := map[int]int{} // the line of a root
+	lineOf := map[int]int{} // the line of a root
 	for _, id := range chosen {
 		root := s.root(id)
-		n, ok := at[root]
+		n, ok := lineOf[root]
 		if !ok {
 			n = len(lines)
-			at[root] = n
+			lineOf[root] = n
 			e := s.record.Event(id)
-			lines = append(lines, Line{At: e.At, Host: s.record.HostName(e.Host), Follows: s.follows(root, at)})
+			lines = append(lines, Line{At: e.At, Host: s.record.HostName(e.Host), Follows: s.causeLines(root, lineOf)})
 			if s.record.Event(root).Kind == Receive && root != id {
 				lines[n].Events = append(lines[n].Events, root)
 			}
 		}
 		if e := s.record.Event(id); e.Kind == Lead {
-			lines[n].Follows = s.voters(lines[n].Follows, e, chosen, at)
+			lines[n].Follows = s.addVoteLines(lines[n].Follows, e, chosen, lineOf)
 		}
 		lines[n].Events = append(lines[n].Events, id)
 	}
@@ -185,18 +185,18 @@ func (s *slice) lines(chosen []int) []Line {
 	return lines
 }
 
-// follows returns the nearest line from which causes lead to a root. What does
+// causeLines returns the nearest line from which causes lead to a root. What does
 // not arrive because a link is cut follows from what cut it.
-func (s *slice) follows(root int, at map[int]int) []int {
+func (s *explainer) causeLines(root int, lineOf map[int]int) []int {
 	e := s.record.Event(root)
 	if e.Kind == Drop || e.Kind == Stall {
-		if cut := s.cut(e); cut != nil {
+		if cut := s.findCut(e); cut != nil {
 			e = cut
 		}
 	}
 	for e.Cause != 0 {
 		r := s.root(e.Cause)
-		if n, ok := at[r]; ok {
+		if n, ok := lineOf[r]; ok {
 			return []int{n}
 		}
 		e = s.record.Event(r)
@@ -204,9 +204,9 @@ func (s *slice) follows(root int, at map[int]int) []int {
 	return nil
 }
 
-// cut returns the event that cut the link of a message that did not arrive, or
+// findCut returns the event that cut the link of a message that did not arrive, or
 // nil if it is whole.
-func (s *slice) cut(lost *Event) *Event {
+func (s *explainer) findCut(lost *Event) *Event {
 	for id := lost.ID; id > 0; id-- {
 		switch e := s.record.Event(id); {
 		case e.Host != lost.Host || e.Peer != lost.Peer:
@@ -219,13 +219,13 @@ func (s *slice) cut(lost *Event) *Event {
 	return nil
 }
 
-// voters adds the lines of the votes by which a leader was elected.
-func (s *slice) voters(lines []int, lead *Event, chosen []int, at map[int]int) []int {
+// addVoteLines adds the lines of the votes by which a leader was elected.
+func (s *explainer) addVoteLines(lines []int, lead *Event, chosen []int, lineOf map[int]int) []int {
 	name := " " + s.record.HostName(lead.Host) + " "
 	for _, id := range chosen {
 		e := s.record.Event(id)
 		if id < lead.ID && e.Kind == Vote && e.About.Term == lead.About.Term && strings.Contains(e.Text, name) {
-			if n := at[s.root(id)]; !slices.Contains(lines, n) {
+			if n := lineOf[s.root(id)]; !slices.Contains(lines, n) {
 				lines = append(lines, n)
 			}
 		}

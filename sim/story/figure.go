@@ -11,28 +11,28 @@ import (
 
 const (
 	figureWidth = 860.0 // of a column of text
-	leastScale  = 0.45  // below this the arrows are too close to tell apart
-	mostScale   = 2
+	minScale    = 0.45  // below this the arrows are too close to tell apart
+	maxScale    = 2
 )
 
 // newFigure is newPicture at the width of a page. A picture that would have to shrink
-// below leastScale keeps its width.
+// below minScale keeps its width.
 func newFigure(r *Record, x *Explanation, w Window) *picture {
 	if r.Detailed {
-		r = r.labelled()
+		r = r.withJoinLabels()
 	}
 	p := newPicture(r, x, w)
 	const room = figureWidth - gutter - axisStart - rightPad
-	if need := p.axis.width() - axisStart; need > 0 && room/need >= leastScale {
-		p.axis.scale(min(room/need, mostScale))
+	if need := p.axis.width() - axisStart; need > 0 && room/need >= minScale {
+		p.axis.scale(min(room/need, maxScale))
 		p.bars = nil
-		p.serve() // the rows of the bars depend on the axis
+		p.layoutBars() // the rows of the bars depend on the axis
 	}
 	return p
 }
 
-// labelled returns the record with labels for the joins of gossip, if it has no servers.
-func (r *Record) labelled() *Record {
+// withJoinLabels returns the record with labels for the joins of gossip, if it has no servers.
+func (r *Record) withJoinLabels() *Record {
 	if slices.ContainsFunc(r.Events, func(e Event) bool { return e.State.Term > 0 }) {
 		return r
 	}
@@ -59,8 +59,8 @@ func (r *Record) gossipLatency() time.Duration {
 	return local
 }
 
-// newsClass returns the class that colours a gossip packet by the worst news in it.
-func newsClass(sent *Event) string {
+// gossipClass returns the class that colours a gossip packet by the worst news in it.
+func gossipClass(sent *Event) string {
 	switch {
 	case sent.About.Topic != "gossip":
 		return ""
@@ -72,7 +72,7 @@ func newsClass(sent *Event) string {
 	return ""
 }
 
-// inside moves a label that begins at x to the left until it ends within the picture.
-func (c *canvas) inside(x float64, label string) float64 {
-	return max(0, min(x, c.wide-textWidth(label)-6))
+// clampLabel moves a label that begins at x to the left until it ends within the picture.
+func (c *canvas) clampLabel(x float64, label string) float64 {
+	return max(0, min(x, c.width-textWidth(label)-6))
 }

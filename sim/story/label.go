@@ -6,18 +6,18 @@ import (
 )
 
 // textWidth estimates how wide a label is, in pixels.
-func textWidth(s string) (wide float64) {
+func textWidth(s string) (width float64) {
 	for _, r := range s {
 		switch {
 		case strings.ContainsRune(` .,:;'"-fijlrt`, r):
-			wide += 4.2
+			width += 4.2
 		case strings.ContainsRune("mwMW…", r):
-			wide += 10.8
+			width += 10.8
 		default:
-			wide += 7.4
+			width += 7.4
 		}
 	}
-	return wide
+	return width
 }
 
 // messageLabel returns what a message says in a word or two, or "" for those
@@ -27,8 +27,8 @@ func messageLabel(e *Event) string {
 	if a.Topic == "exchange" {
 		return "TCP"
 	}
-	if request, asks := strings.CutPrefix(e.Text, "asks: "); asks {
-		return brieflyTo(request, 20)
+	if request, ok := strings.CutPrefix(e.Text, "asks: "); ok {
+		return truncate(request, 20)
 	}
 	if a.Topic == "forward" && a.Label == "" {
 		word, _, _ := strings.Cut(e.Text, " ")
@@ -67,30 +67,30 @@ func span(first, last uint64) string {
 
 // barLabel returns what a client asked and was told.
 func barLabel(b bar) string {
-	ask := b.ask.Text
-	if !strings.HasPrefix(ask, "get") { // what a read finds depends on who is asked
-		ask, _, _ = strings.Cut(ask, " via ")
+	request := b.request.Text
+	if !strings.HasPrefix(request, "get") { // what a read finds depends on who is asked
+		request, _, _ = strings.Cut(request, " via ")
 	}
-	ask = brieflyTo(ask, 36)
+	request = truncate(request, 36)
 	switch {
-	case b.answer == nil:
-		return ask + ": no answer"
-	case b.answer.About.Label != "":
-		return ask + ": " + brieflyTo(b.answer.About.Label, 28)
-	case b.answer.About.Failed:
-		_, outcome, _ := strings.Cut(b.answer.Text, ": ")
+	case b.response == nil:
+		return request + ": no answer"
+	case b.response.About.Label != "":
+		return request + ": " + truncate(b.response.About.Label, 28)
+	case b.response.About.Failed:
+		_, outcome, _ := strings.Cut(b.response.Text, ": ")
 		outcome, _, _ = strings.Cut(outcome, ":")
-		return ask + ": " + outcome
-	case strings.HasPrefix(ask, "get"), strings.HasPrefix(ask, "query"):
-		_, got, _ := strings.Cut(b.answer.Text, ": ")
+		return request + ": " + outcome
+	case strings.HasPrefix(request, "get"), strings.HasPrefix(request, "query"):
+		_, got, _ := strings.Cut(b.response.Text, ": ")
 		got, _, _ = strings.Cut(got, " at index")
-		return ask + ": " + brieflyTo(got, 20)
+		return request + ": " + truncate(got, 20)
 	}
-	return fmt.Sprintf("%s: ok at %d", ask, b.answer.About.Last)
+	return fmt.Sprintf("%s: ok at %d", request, b.response.About.Last)
 }
 
-// brieflyTo cuts a text to so many signs.
-func brieflyTo(s string, n int) string {
+// truncate cuts a text to so many signs.
+func truncate(s string, n int) string {
 	if r := []rune(s); len(r) > n {
 		return string(r[:n-1]) + "…"
 	}

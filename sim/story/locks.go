@@ -20,43 +20,43 @@ type session struct {
 
 // lock is the history of a key's lock.
 type lock struct {
-	holder string
-	spells spells
+	holder  string
+	history intervals
 }
 
-// locks follows the locks of a run.
-type locks struct {
+// lockTracker follows the locks of a run.
+type lockTracker struct {
 	sessions map[string]session
 	keys     map[string]*lock
 }
 
-// mostLocks is how many locks a picture shows.
-const mostLocks = 3
+// maxLocks is how many locks a picture shows.
+const maxLocks = 3
 
 // lockRows returns the history of each lock that is held during the picture's time.
-func (p *picture) lockRows() (rows []spells) {
-	l := locks{map[string]session{}, map[string]*lock{}}
+func (p *picture) lockRows() (rows []intervals) {
+	l := lockTracker{map[string]session{}, map[string]*lock{}}
 	for i := range p.record.Events {
-		l.note(&p.record.Events[i])
+		l.observe(&p.record.Events[i])
 	}
 	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
-		if row := p.within(l.keys[key].spells); len(row) > 0 && len(rows) < mostLocks {
+		if row := p.visible(l.keys[key].history); len(row) > 0 && len(rows) < maxLocks {
 			rows = append(rows, row)
 		}
 	}
 	return rows
 }
 
-func (l *locks) note(e *Event) {
+func (l *lockTracker) observe(e *Event) {
 	switch {
 	case e.Kind == Step:
 		if words := e.words(); len(words) > 1 && words[0] == "session" {
 			l.sessions[words[1]] = newSession(words[2:])
 		}
 	case e.Kind == Answer && !e.About.Failed:
-		l.granted(e.At, strings.Fields(e.Text))
+		l.onSuccess(e.At, strings.Fields(e.Text))
 	case e.Kind == Say && e.About.Label != "":
-		l.end(e.At, func(id string) bool {
+		l.releaseEnded(e.At, func(id string) bool {
 			return e.About.Label == "session "+id+" ends" || e.About.Label == l.sessions[id].node+" is critical"
 		})
 	}
@@ -75,8 +75,8 @@ func newSession(words []string) (s session) {
 	return s
 }
 
-// granted notes a request that succeeded, such as "acquire job for ann via n1".
-func (l *locks) granted(at time.Duration, words []string) {
+// onSuccess notes a request that succeeded, such as "acquire job for ann via n1".
+func (l *lockTracker) onSuccess(at time.Duration, words []string) {
 	if len(words) < 4 {
 		return
 	}
@@ -86,17 +86,17 @@ func (l *locks) granted(at time.Duration, words []string) {
 	case verb == "acquire" && known:
 		k = cmp.Or(k, &lock{})
 		l.keys[name], k.holder = k, id
-		k.spells.begin(at, "held", id+" holds "+name)
+		k.history.begin(at, "held", id+" holds "+name)
 	case k != nil && (verb == "acquire" || verb == "release" || verb == "delete"):
 		k.holder = ""
-		k.spells.end(at)
+		k.history.end(at)
 	case verb == "destroy":
-		l.end(at, func(id string) bool { return id == name })
+		l.releaseEnded(at, func(id string) bool { return id == name })
 	}
 }
 
-// end frees the locks of the sessions that have ended, after their lock-delay.
-func (l *locks) end(at time.Duration, ended func(id string) bool) {
+// releaseEnded frees the locks of the sessions that have ended, after their lock-delay.
+func (l *lockTracker) releaseEnded(at time.Duration, ended func(id string) bool) {
 	for _, key := range slices.Sorted(maps.Keys(l.keys)) {
 		k := l.keys[key]
 		if k.holder == "" || !ended(k.holder) {
@@ -104,9 +104,9 @@ func (l *locks) end(at time.Duration, ended func(id string) bool) {
 		}
 		delay := l.sessions[k.holder].delay
 		if delay > 0 {
-			k.spells.begin(at, "delayed", "lock-delay of "+key)
+			k.history.begin(at, "delayed", "lock-delay of "+key)
 		}
-		k.spells.end(at + delay)
+		k.history.end(at + delay)
 		k.holder = ""
 	}
 }
@@ -115,7 +115,7 @@ func (l *locks) end(at time.Duration, ended func(id string) bool) {
 func (c *canvas) drawLocks() {
 	for i, row := range c.locks {
 		top := c.lockTop + float64(i)*barRow
-		c.put(`<text class="name" x="%.1f" y="%.1f">lock</text>`, gutter-14, top+13)
-		c.drawSpells(row, top)
+		c.printf(`<text class="name" x="%.1f" y="%.1f">lock</text>`, gutter-14, top+13)
+		c.drawIntervals(row, top)
 	}
 }

@@ -8,8 +8,8 @@ import (
 // This file finds a place for each label: on no other label, and on as few lines as can be.
 
 const (
-	textHigh = 12.0 // of every label, as in picture.css
-	cellSize = 2.0  // of the squares into which a sheet is divided
+	textHeight = 12.0 // of every label, as in picture.css
+	cellSize   = 2.0  // of the squares into which a sheet is divided
 )
 
 // A sheet remembers what is drawn in each square of a picture.
@@ -21,9 +21,9 @@ type sheet struct {
 type cell uint8
 
 const (
-	blank cell = iota
-	lined      // a line goes through it; a label may hide that
-	taken      // by a label or a mark
+	cellBlank cell = iota
+	cellLine       // a line goes through it; a label may hide that
+	cellTaken      // by a label or a mark
 )
 
 // spot is a place for a label: the start of its base line, and its direction.
@@ -32,11 +32,11 @@ type spot struct {
 	angle float64
 }
 
-func level(x, y float64) spot { return spot{point: point{x, y}} }
+func horizontal(x, y float64) spot { return spot{point: point{x, y}} }
 
-func newSheet(wide, high float64) sheet {
-	columns := int(wide / cellSize)
-	return sheet{columns, make([]cell, columns*int(high/cellSize))}
+func newSheet(width, height float64) sheet {
+	columns := int(width / cellSize)
+	return sheet{columns, make([]cell, columns*int(height/cellSize))}
 }
 
 // cell returns the square at a point, or nil outside of the picture.
@@ -48,22 +48,22 @@ func (s *sheet) cell(p point) *cell {
 	return &s.cells[row*s.columns+column]
 }
 
-// line notes a line.
-func (s *sheet) line(from, to point) {
-	long := math.Hypot(to.x-from.x, to.y-from.y)
-	for d := 0.0; d < long; d += cellSize {
-		if c := s.cell(between(from, to, d/long)); c != nil {
-			*c = max(*c, lined)
+// addLine notes a line.
+func (s *sheet) addLine(from, to point) {
+	length := math.Hypot(to.x-from.x, to.y-from.y)
+	for d := 0.0; d < length; d += cellSize {
+		if c := s.cell(interpolate(from, to, d/length)); c != nil {
+			*c = max(*c, cellLine)
 		}
 	}
 }
 
 // under yields the squares below a label, and nil for those outside of the picture.
-func (s *sheet) under(at spot, wide float64) func(yield func(*cell) bool) {
+func (s *sheet) under(at spot, width float64) func(yield func(*cell) bool) {
 	sin, cos := math.Sincos(at.angle)
 	return func(yield func(*cell) bool) {
-		for along := -1.0; along <= wide+1; along += cellSize {
-			for up := -2.0; up < textHigh-1; up += cellSize {
+		for along := -1.0; along <= width+1; along += cellSize {
+			for up := -2.0; up < textHeight-1; up += cellSize {
 				if !yield(s.cell(point{at.x + along*cos + up*sin, at.y + along*sin - up*cos})) {
 					return
 				}
@@ -72,22 +72,22 @@ func (s *sheet) under(at spot, wide float64) func(yield func(*cell) bool) {
 	}
 }
 
-// take keeps labels away from a place.
-func (s *sheet) take(at spot, wide float64) {
-	for c := range s.under(at, wide) {
+// reserve keeps labels away from a place.
+func (s *sheet) reserve(at spot, width float64) {
+	for c := range s.under(at, width) {
 		if c != nil {
-			*c = taken
+			*c = cellTaken
 		}
 	}
 }
 
-// hides returns how many squares of lines a label would hide, and whether it has room.
-func (s *sheet) hides(at spot, wide float64) (n int, fits bool) {
-	for c := range s.under(at, wide) {
+// covered returns how many squares of lines a label would hide, and whether it has room.
+func (s *sheet) covered(at spot, width float64) (n int, fits bool) {
+	for c := range s.under(at, width) {
 		switch {
-		case c == nil || *c == taken:
+		case c == nil || *c == cellTaken:
 			return 0, false
-		case *c == lined:
+		case *c == cellLine:
 			n++
 		}
 	}
@@ -96,17 +96,17 @@ func (s *sheet) hides(at spot, wide float64) (n int, fits bool) {
 
 // choose takes the first of the spots that hide least. There is none if each is taken,
 // or hides more than most.
-func (s *sheet) choose(spots []spot, wide float64, most int) (best spot, found bool) {
+func (s *sheet) choose(spots []spot, width float64, limit int) (best spot, found bool) {
 	for _, at := range spots {
-		if n, fits := s.hides(at, wide); fits && n <= most {
-			best, found, most = at, true, n-1
+		if n, fits := s.covered(at, width); fits && n <= limit {
+			best, found, limit = at, true, n-1
 		}
-		if most < 0 {
+		if limit < 0 {
 			break
 		}
 	}
 	if found {
-		s.take(best, wide)
+		s.reserve(best, width)
 	}
 	return best, found
 }
@@ -115,7 +115,7 @@ func (s *sheet) choose(spots []spot, wide float64, most int) (best spot, found b
 func (c *canvas) write(label string, spots ...spot) bool {
 	at, found := c.sheet.choose(spots, textWidth(label), math.MaxInt)
 	if found {
-		c.put(`<text x="%.1f" y="%.1f">%s</text>`, at.x, at.y, html.EscapeString(label))
+		c.printf(`<text x="%.1f" y="%.1f">%s</text>`, at.x, at.y, html.EscapeString(label))
 	}
 	return found
 }
@@ -130,16 +130,16 @@ type caption struct {
 // is wider than a screen repeats it.
 func (c *canvas) drawCaptions() {
 	for _, t := range c.captions {
-		c.put(`<g class="%s">`, t.class)
+		c.printf(`<g class="%s">`, t.class)
 		for from := t.from; from < t.to; from += figureWidth {
-			spots := []spot{level(c.inside(from+5, t.label), t.y)}
+			spots := []spot{horizontal(c.clampLabel(from+5, t.label), t.y)}
 			for x := from + 15; x+textWidth(t.label) < min(t.to, from+figureWidth/2); x += 10 {
-				spots = append(spots, level(x, t.y))
+				spots = append(spots, horizontal(x, t.y))
 			}
 			if from == t.from || len(spots) > 1 {
 				c.write(t.label, spots...)
 			}
 		}
-		c.put("</g>\n")
+		c.printf("</g>\n")
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-func TestALabelAvoidsLinesAndNeverCoversALabel(t *testing.T) {
+func TestLabelsAvoidLinesAndNeverOverlap(t *testing.T) {
 	s := newSheet(200, 100)
-	s.line(point{0, 15}, point{200, 15})
-	onTheLine, beside, outside := level(10, 20), level(10, 50), level(180, 80)
+	s.addLine(point{0, 15}, point{200, 15})
+	onTheLine, beside, outside := horizontal(10, 20), horizontal(10, 50), horizontal(180, 80)
 	spots := []spot{outside, onTheLine, beside}
 	for _, want := range []spot{beside, onTheLine} {
 		if got, found := s.choose(spots, 40, math.MaxInt); !found || got != want {

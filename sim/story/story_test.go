@@ -15,8 +15,8 @@ import (
 	"praetor/sim/story"
 )
 
-// recorded plays a scenario and returns all that happened in it.
-func recorded(t *testing.T, name string) *story.Record {
+// recordRun plays a scenario and returns all that happened in it.
+func recordRun(t *testing.T, name string) *story.Record {
 	t.Helper()
 	s, err := sim.Load(name)
 	if err != nil {
@@ -29,8 +29,8 @@ func recorded(t *testing.T, name string) *story.Record {
 	return r.Record
 }
 
-// wellFormed reads a document to its end.
-func wellFormed(t *testing.T, b []byte) {
+// checkWellFormed reads a document to its end.
+func checkWellFormed(t *testing.T, b []byte) {
 	t.Helper()
 	d := xml.NewDecoder(bytes.NewReader(b))
 	d.Strict = true
@@ -45,9 +45,9 @@ func wellFormed(t *testing.T, b []byte) {
 
 var external = regexp.MustCompile(`(?i)(src|href)\s*=|url\(|@import|https?://`)
 
-// offline looks for anything that a document would fetch. The name of SVG's
+// checkSelfContained looks for anything that a document would fetch. The name of SVG's
 // namespace is no address.
-func offline(t *testing.T, b []byte) {
+func checkSelfContained(t *testing.T, b []byte) {
 	t.Helper()
 	b = bytes.ReplaceAll(b, []byte("http://www.w3.org/2000/svg"), nil)
 	if at := external.FindIndex(b); at != nil {
@@ -55,15 +55,15 @@ func offline(t *testing.T, b []byte) {
 	}
 }
 
-// TestAPictureStandsAlone: it is well-formed, has every host, fetches nothing,
+// TestSVGIsSelfContained: it is well-formed, has every host, fetches nothing,
 // is the same each time, and does not grow with the run.
-func TestAPictureStandsAlone(t *testing.T) {
+func TestSVGIsSelfContained(t *testing.T) {
 	testdepth.SkipIfShort(t, "it draws whole runs")
 	for _, name := range []string{"first-light", "minority", "crash-in-the-act", "lights-out"} {
-		r := recorded(t, name)
+		r := recordRun(t, name)
 		b := story.SVG(r, nil, story.Window{})
-		wellFormed(t, b)
-		offline(t, b)
+		checkWellFormed(t, b)
+		checkSelfContained(t, b)
 		if again := story.SVG(r, nil, story.Window{}); !bytes.Equal(b, again) {
 			t.Errorf("%s: another picture of the same run", name)
 		}
@@ -79,10 +79,10 @@ func TestAPictureStandsAlone(t *testing.T) {
 	}
 }
 
-// TestAPageStandsAlone: what is true of a picture is true of a page; and nothing
+// TestPageIsSelfContainedAndEscaped: what is true of a picture is true of a page; and nothing
 // that a run says gets into it as a tag.
-func TestAPageStandsAlone(t *testing.T) {
-	r := recorded(t, "first-light")
+func TestPageIsSelfContainedAndEscaped(t *testing.T) {
+	r := recordRun(t, "first-light")
 	for i := range r.Events {
 		if r.Events[i].Kind == story.Step {
 			r.Events[i].Text = `crash </script><script>alert("n1")</script>`
@@ -93,7 +93,7 @@ func TestAPageStandsAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	offline(t, b)
+	checkSelfContained(t, b)
 	for _, want := range []string{`"name":"n1"`, `"name":"n3"`, "&lt;first&gt; &amp; light, seed 7", `id="data"`} {
 		if !bytes.Contains(b, []byte(want)) {
 			t.Errorf("%q is missing", want)
@@ -102,13 +102,13 @@ func TestAPageStandsAlone(t *testing.T) {
 	if n := strings.Count(string(b), "</script>"); n != 2 {
 		t.Errorf("%d scripts end", n)
 	}
-	wellFormed(t, []byte(story.NewView(r, nil, story.Window{}).SVG))
+	checkWellFormed(t, []byte(story.NewView(r, nil, story.Window{}).SVG))
 }
 
-// TestAWindowShowsItsTime: no event of another time is drawn, but for the other
+// TestWindowLimitsEvents: no event of another time is drawn, but for the other
 // ends of messages and requests.
-func TestAWindowShowsItsTime(t *testing.T) {
-	r := recorded(t, "first-light")
+func TestWindowLimitsEvents(t *testing.T) {
+	r := recordRun(t, "first-light")
 	w := story.Window{From: 300 * time.Millisecond, To: 500 * time.Millisecond}
 	b := story.SVG(r, nil, w)
 	if !bytes.Contains(b, []byte("leads term 1")) {
@@ -119,9 +119,9 @@ func TestAWindowShowsItsTime(t *testing.T) {
 	}
 }
 
-// TestWhatHappensInAPictureIsDrawn: the signs of the legend all occur.
-func TestWhatHappensInAPictureIsDrawn(t *testing.T) {
-	b := story.SVG(recorded(t, "minority"), nil, story.Window{})
+// TestDiagramUsesAllSymbols: the signs of the legend all occur.
+func TestDiagramUsesAllSymbols(t *testing.T) {
+	b := story.SVG(recordRun(t, "minority"), nil, story.Window{})
 	for _, class := range []string{
 		"life leader t1", "life leader t2", "life candidate t2", "life follower t1", `class="cut"`, "ev box append", "ev box commit",
 		"ev sync", "ev bar ok", "ev bar failed", "msg raft t1", "msg heartbeat", `class="lost"`, `class="break"`, "ev step", "ev truncate",
@@ -132,9 +132,9 @@ func TestWhatHappensInAPictureIsDrawn(t *testing.T) {
 	}
 }
 
-// TestWhatLastsIsDrawn: pauses, beliefs and locks have their strips. Ann's session ends
+// TestIntervalsAreDrawn: pauses, beliefs and locks have their strips. Ann's session ends
 // with her node, and Bob's, which has no checks, does not.
-func TestWhatLastsIsDrawn(t *testing.T) {
+func TestIntervalsAreDrawn(t *testing.T) {
 	r := &story.Record{Hosts: []string{"n1", "a1"}, Detailed: true}
 	add := func(host int, kind story.Kind, text string) {
 		id := len(r.Events) + 1
@@ -147,8 +147,8 @@ func TestWhatLastsIsDrawn(t *testing.T) {
 	add(0, story.Answer, "acquire job for ann via n1: ok")
 	add(0, story.Answer, "acquire task for bob via n1: ok")
 	add(1, story.Say, "pauses")
-	for _, news := range []string{"suspects a1", "a1 is critical", "a1 is dead", "suspects a1", "a1 is alive"} {
-		add(0, story.Say, news)
+	for _, label := range []string{"suspects a1", "a1 is critical", "a1 is dead", "suspects a1", "a1 is alive"} {
+		add(0, story.Say, label)
 	}
 	add(0, story.Answer, "acquire job for bob via n1: ok")
 	var got []string
@@ -162,10 +162,10 @@ func TestWhatLastsIsDrawn(t *testing.T) {
 	}
 }
 
-// TestAPictureEndsInAgreement: a server that comes back is seen to catch up.
-func TestAPictureEndsInAgreement(t *testing.T) {
+// TestDiagramShowsCatchUp: a server that comes back is seen to catch up.
+func TestDiagramShowsCatchUp(t *testing.T) {
 	last := map[string]story.State{}
-	for _, e := range story.NewView(recorded(t, "first-light"), nil, story.Window{}).Events {
+	for _, e := range story.NewView(recordRun(t, "first-light"), nil, story.Window{}).Events {
 		maps.Copy(last, e.States)
 	}
 	if last["n1"].Commit == 0 || last["n1"].Commit != last["n3"].Commit {
@@ -173,22 +173,22 @@ func TestAPictureEndsInAgreement(t *testing.T) {
 	}
 }
 
-// TestAnEmptyRecordIsNoPanic: neither is a window in which nothing happens.
-func TestAnEmptyRecordIsNoPanic(t *testing.T) {
-	wellFormed(t, story.SVG(&story.Record{}, nil, story.Window{}))
-	wellFormed(t, story.SVG(&story.Record{Hosts: []string{"n1", "n2"}}, nil, story.Window{From: 1, To: 2}))
+// TestEmptyRecordDoesNotPanic: neither is a window in which nothing happens.
+func TestEmptyRecordDoesNotPanic(t *testing.T) {
+	checkWellFormed(t, story.SVG(&story.Record{}, nil, story.Window{}))
+	checkWellFormed(t, story.SVG(&story.Record{Hosts: []string{"n1", "n2"}}, nil, story.Window{From: 1, To: 2}))
 }
 
-// TestGossipHasAPlaceWhereNothingElseIsSaid: beside other messages there is too
+// TestGossipIsOnAxisOnlyWithoutOtherTraffic: beside other messages there is too
 // much of it to be on the picture; a group that only gossips has nothing else.
-func TestGossipHasAPlaceWhereNothingElseIsSaid(t *testing.T) {
-	const gossips = `class="story gossips"`
-	r := recorded(t, "detour")
+func TestGossipIsOnAxisOnlyWithoutOtherTraffic(t *testing.T) {
+	const gossipOnlyClass = `class="story gossips"`
+	r := recordRun(t, "detour")
 	picture := string(story.SVG(r, nil, story.Window{From: 2400 * time.Millisecond, To: 3100 * time.Millisecond}))
-	if !strings.Contains(picture, gossips) || strings.Count(picture, " s</text>") < 4 {
+	if !strings.Contains(picture, gossipOnlyClass) || strings.Count(picture, " s</text>") < 4 {
 		t.Error("the pings of a group that only gossips are not on the axis")
 	}
-	if r := recorded(t, "first-light"); strings.Contains(string(story.SVG(r, nil, story.Window{})), gossips) {
+	if r := recordRun(t, "first-light"); strings.Contains(string(story.SVG(r, nil, story.Window{})), gossipOnlyClass) {
 		t.Error("gossip is on the axis beside what raft says")
 	}
 }

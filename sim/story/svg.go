@@ -16,11 +16,11 @@ var pictureStyle string
 
 // The measures of a picture, in pixels.
 const (
-	gutter   = 58.0 // left of the axis, for the names
-	rightPad = 60.0
-	stepRow  = 16.0
-	barRow   = 21.0
-	boxWide  = 7.0 // of a box around a number, besides the number
+	gutter     = 58.0 // left of the axis, for the names
+	rightPad   = 60.0
+	stepRow    = 16.0
+	barRow     = 21.0
+	boxPadding = 7.0 // of a box around a number, besides the number
 )
 
 // canvas draws a picture as SVG. Everything that stands for an event is in a
@@ -28,17 +28,17 @@ const (
 type canvas struct {
 	bytes.Buffer
 	*picture
-	laneY    []float64
-	barTop   float64
-	lockTop  float64
-	axisY    float64
-	wide     float64
-	stepRows int
-	stepAt   []int // the row of each step, or -1 if there is no room
-	places   []site
-	sheet    sheet
-	arrows   []arrow   // whose labels are still to be written
-	captions []caption // the same
+	laneY     []float64
+	barTop    float64
+	lockTop   float64
+	axisY     float64
+	width     float64
+	stepRows  int
+	stepAt    []int // the row of each step, or -1 if there is no room
+	siteBoxes []site
+	sheet     sheet
+	arrows    []arrow   // whose labels are still to be written
+	captions  []caption // the same
 }
 
 type point struct{ x, y float64 }
@@ -54,22 +54,22 @@ func SVG(r *Record, x *Explanation, w Window) []byte {
 
 func newCanvas(p *picture) *canvas {
 	c := &canvas{picture: p}
-	c.wide = gutter + p.axis.width() + rightPad
+	c.width = gutter + p.axis.width() + rightPad
 	c.layoutSteps()
-	apart := min(112, max(56, 480/float64(max(len(p.lanes), 1))))
+	spacing := min(112, max(56, 480/float64(max(len(p.lanes), 1))))
 	y := 26 + float64(c.stepRows)*stepRow + 34
-	c.places = p.sites()
-	if len(c.places) > 0 {
-		apart = 36
+	c.siteBoxes = p.sites()
+	if len(c.siteBoxes) > 0 {
+		spacing = 36
 	}
 	for lane := range p.lanes {
-		if slices.ContainsFunc(c.places, func(s site) bool { return s.first == lane && lane > 0 }) {
+		if slices.ContainsFunc(c.siteBoxes, func(s site) bool { return s.first == lane && lane > 0 }) {
 			y += 24
 		}
 		c.laneY = append(c.laneY, y)
-		y += apart
+		y += spacing
 	}
-	c.barTop = y - apart + 50
+	c.barTop = y - spacing + 50
 	if slices.ContainsFunc(p.record.Events, func(e Event) bool { return e.Kind == Broken && p.shown[e.ID] }) {
 		c.barTop += barRow // for the name of the rule
 	}
@@ -86,7 +86,7 @@ func newCanvas(p *picture) *canvas {
 func (c *canvas) layoutSteps() {
 	var ends [3]float64
 	for _, e := range c.steps {
-		x := c.inside(c.x(e.At)+4, stepLabel(e))
+		x := c.clampLabel(c.x(e.At)+4, stepLabel(e))
 		row := slices.IndexFunc(ends[:], func(end float64) bool { return end <= x })
 		c.stepAt = append(c.stepAt, row)
 		if row >= 0 {
@@ -96,72 +96,72 @@ func (c *canvas) layoutSteps() {
 	}
 }
 
-func stepLabel(e *Event) string { return brieflyTo(strings.Join(e.words(), " "), 48) }
+func stepLabel(e *Event) string { return truncate(strings.Join(e.words(), " "), 48) }
 
 func (c *canvas) x(t time.Duration) float64 { return gutter + c.axis.x(t) }
 
-// until returns where something ends. What lasts to the end goes a little beyond it.
-func (c *canvas) until(t time.Duration) float64 {
+// endX returns where something ends. What lasts to the end goes a little beyond it.
+func (c *canvas) endX(t time.Duration) float64 {
 	if t >= c.to {
-		return c.wide - rightPad + 20
+		return c.width - rightPad + 20
 	}
 	return c.x(t)
 }
 
-func (c *canvas) put(format string, args ...any) { fmt.Fprintf(c, format, args...) }
+func (c *canvas) printf(format string, args ...any) { fmt.Fprintf(c, format, args...) }
 
 // draw writes the picture.
-func (c *canvas) draw(alone bool) []byte {
-	high := c.axisY + 40
-	c.sheet = newSheet(c.wide, high)
+func (c *canvas) draw(standalone bool) []byte {
+	height := c.axisY + 40
+	c.sheet = newSheet(c.width, height)
 	class := "story"
-	if c.gossips {
+	if c.gossipOnly {
 		class += " gossips"
 	}
-	c.put(`<svg xmlns="http://www.w3.org/2000/svg" class="%s" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" role="img">`+"\n", class, c.wide, high, c.wide, high)
-	if alone {
-		c.put("<style>\n%s</style>\n", c.record.style())
+	c.printf(`<svg xmlns="http://www.w3.org/2000/svg" class="%s" viewBox="0 0 %.0f %.0f" width="%.0f" height="%.0f" role="img">`+"\n", class, c.width, height, c.width, height)
+	if standalone {
+		c.printf("<style>\n%s</style>\n", c.record.style())
 	}
-	c.put(`<rect class="ground" width="%.0f" height="%.0f"/>`+"\n", c.wide, high)
+	c.printf(`<rect class="ground" width="%.0f" height="%.0f"/>`+"\n", c.width, height)
 	c.drawSites()
 	c.drawBands()
 	c.drawAxis()
 	c.drawSteps()
 	c.drawConditions()
 	c.drawLocks()
-	c.drawLives()
+	c.drawLifelines()
 	c.drawBars()
 	c.drawMessages()
 	c.drawHostEvents()
 	c.drawCaptions()
 	c.labelArrows()
-	c.put("</svg>\n")
+	c.printf("</svg>\n")
 	return c.Bytes()
 }
 
-// group opens the group of an event, with what a mouse that rests on it shows.
-func (c *canvas) group(e *Event, class string) {
-	c.put(`<g class="ev %s" data-id="%d"><title>%s</title>`, class, e.ID, html.EscapeString(c.title(e)))
+// openGroup opens the group of an event, with what a mouse that rests on it shows.
+func (c *canvas) openGroup(e *Event, class string) {
+	c.printf(`<g class="ev %s" data-id="%d"><title>%s</title>`, class, e.ID, html.EscapeString(c.title(e)))
 }
 
 func (c *canvas) title(e *Event) string {
-	who := c.record.HostName(e.Host)
-	if who != "" {
-		who = " " + who
+	host := c.record.HostName(e.Host)
+	if host != "" {
+		host = " " + host
 	}
-	return fmt.Sprintf("%.6f s%s: %s", e.At.Seconds(), who, eventText(c.record, e))
+	return fmt.Sprintf("%.6f s%s: %s", e.At.Seconds(), host, eventText(c.record, e))
 }
 
 // drawBands shades where neighbours are cut off from each other.
 func (c *canvas) drawBands() {
 	for _, b := range c.bands {
-		x0, x1 := c.x(b.from), c.until(b.to)
+		x0, x1 := c.x(b.from), c.endX(b.to)
 		y0, y1 := c.laneY[b.lane]+20, c.laneY[b.lane+1]-20
 		class, label := "cut", "cut"
-		if b.one {
+		if b.oneWay {
 			class, label = "cut one", "one way"
 		}
-		c.put(`<g class="%s"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", class, x0, y0, x1-x0, y1-y0)
+		c.printf(`<g class="%s"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/></g>`+"\n", class, x0, y0, x1-x0, y1-y0)
 		c.captions = append(c.captions, caption{"caption", label, x0, x1, (y0+y1)/2 + 4})
 	}
 }
@@ -170,19 +170,19 @@ func (c *canvas) drawBands() {
 func (c *canvas) drawAxis() {
 	for _, b := range c.axis.breaks {
 		x, top := gutter+b.x, c.laneY[0]-30
-		c.put(`<g class="break"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, x-12, top, 24.0, c.axisY-top-8)
-		c.put(`<path d="M%.1f %.1fl4 -5l4 10l4 -10l4 5"/>`, x-8, c.axisY)
-		label := roundly(b.to - b.from)
+		c.printf(`<g class="break"><rect x="%.1f" y="%.1f" width="%.1f" height="%.1f"/>`, x-12, top, 24.0, c.axisY-top-8)
+		c.printf(`<path d="M%.1f %.1fl4 -5l4 10l4 -10l4 5"/>`, x-8, c.axisY)
+		label := formatDuration(b.to - b.from)
 		x -= textWidth(label) / 2
-		c.write(label, level(x, c.axisY+32), level(x, c.axisY-9))
-		c.put("</g>\n")
+		c.write(label, horizontal(x, c.axisY+32), horizontal(x, c.axisY-9))
+		c.printf("</g>\n")
 	}
 	x := gutter + axisStart
 	for _, b := range c.axis.breaks {
-		c.put(`<path class="axis" d="M%.1f %.1fH%.1f"/>`, x, c.axisY, gutter+b.x-8)
+		c.printf(`<path class="axis" d="M%.1f %.1fH%.1f"/>`, x, c.axisY, gutter+b.x-8)
 		x = gutter + b.x + 8
 	}
-	c.put(`<path class="axis" d="M%.1f %.1fH%.1f"/>`+"\n", x, c.axisY, c.wide-rightPad)
+	c.printf(`<path class="axis" d="M%.1f %.1fH%.1f"/>`+"\n", x, c.axisY, c.width-rightPad)
 	c.drawTicks()
 }
 
@@ -192,12 +192,12 @@ func (c *canvas) drawTicks() {
 	last := math.Inf(-1)
 	for i, t := range c.axis.times {
 		x := gutter + c.axis.xs[i]
-		begins := i == 0 || slices.ContainsFunc(c.axis.breaks, func(b gap) bool { return b.to == t })
-		if x-last < textWidth(seconds(t))+10 || !begins && x-last < 110 {
+		startsRange := i == 0 || slices.ContainsFunc(c.axis.breaks, func(b gap) bool { return b.to == t })
+		if x-last < textWidth(seconds(t))+10 || !startsRange && x-last < 110 {
 			continue
 		}
 		last = x
-		c.put(`<path class="tick" d="M%.1f %.1fv4"/><text class="tick" x="%.1f" y="%.1f">%s</text>`+"\n", x, c.axisY, c.inside(x-4, seconds(t)), c.axisY+17, seconds(t))
+		c.printf(`<path class="tick" d="M%.1f %.1fv4"/><text class="tick" x="%.1f" y="%.1f">%s</text>`+"\n", x, c.axisY, c.clampLabel(x-4, seconds(t)), c.axisY+17, seconds(t))
 	}
 }
 
@@ -206,8 +206,8 @@ func seconds(t time.Duration) string {
 	return fmt.Sprintf("%.4f s", t.Seconds())
 }
 
-// roundly writes how long something takes, with two digits.
-func roundly(d time.Duration) string {
+// formatDuration writes how long something takes, with two digits.
+func formatDuration(d time.Duration) string {
 	switch {
 	case d >= 10*time.Second:
 		return fmt.Sprintf("%.0f s", d.Seconds())
@@ -224,28 +224,28 @@ func (c *canvas) drawSteps() {
 	end := c.barTop - 34
 	for i, e := range c.steps {
 		x := c.x(e.At)
-		c.group(e, "step")
-		c.put(`<path d="M%.1f %.1fV%.1f"/>`, x, 18+float64(max(c.stepAt[i], 0))*stepRow, end)
+		c.openGroup(e, "step")
+		c.printf(`<path d="M%.1f %.1fV%.1f"/>`, x, 18+float64(max(c.stepAt[i], 0))*stepRow, end)
 		if row := c.stepAt[i]; row >= 0 {
-			c.put(`<text x="%.1f" y="%.1f">%s</text>`, c.inside(x+4, stepLabel(e)), 22+float64(row)*stepRow, html.EscapeString(stepLabel(e)))
+			c.printf(`<text x="%.1f" y="%.1f">%s</text>`, c.clampLabel(x+4, stepLabel(e)), 22+float64(row)*stepRow, html.EscapeString(stepLabel(e)))
 		}
-		c.put("</g>\n")
+		c.printf("</g>\n")
 	}
 }
 
-// drawLives draws the hosts' lines, in the colour of the term and the width of
+// drawLifelines draws the hosts' lines, in the colour of the term and the width of
 // the role.
-func (c *canvas) drawLives() {
+func (c *canvas) drawLifelines() {
 	for lane, h := range c.lanes {
 		y := c.laneY[lane]
-		c.put(`<path class="down" d="M%.1f %.1fH%.1f"/>`, gutter, y, c.until(c.to))
-		c.sheet.line(point{gutter, y}, point{c.wide, y})
-		c.sheet.take(level(0, y+5), gutter-14)
-		c.put(`<text class="name" x="%.1f" y="%.1f">%s</text>`+"\n", gutter-14, y+5, html.EscapeString(c.laneName(h)))
+		c.printf(`<path class="down" d="M%.1f %.1fH%.1f"/>`, gutter, y, c.endX(c.to))
+		c.sheet.addLine(point{gutter, y}, point{c.width, y})
+		c.sheet.reserve(horizontal(0, y+5), gutter-14)
+		c.printf(`<text class="name" x="%.1f" y="%.1f">%s</text>`+"\n", gutter-14, y+5, html.EscapeString(c.laneName(h)))
 	}
 	for _, s := range c.segments {
-		c.put(`<path class="life %s %s" d="M%.1f %.1fH%.1f"><title>%s in term %d</title></path>`+"\n",
-			s.state.Role, termClass(s.state.Term), c.x(s.from), c.laneY[s.lane], c.until(s.to), s.state.Role, s.state.Term)
+		c.printf(`<path class="life %s %s" d="M%.1f %.1fH%.1f"><title>%s in term %d</title></path>`+"\n",
+			s.state.Role, termClass(s.state.Term), c.x(s.from), c.laneY[s.lane], c.endX(s.to), s.state.Role, s.state.Term)
 	}
 }
 

@@ -30,38 +30,38 @@ func (c *canvas) drawMessages() {
 	}
 }
 
-func (c *canvas) drawMessage(s, e *Event, again bool) {
+func (c *canvas) drawMessage(s, e *Event, duplicate bool) {
 	from, to := c.ends(s, e)
-	class := "msg " + s.About.Topic + " " + termClass(s.About.Term) + newsClass(s)
-	if again {
+	class := "msg " + s.About.Topic + " " + termClass(s.About.Term) + gossipClass(s)
+	if duplicate {
 		class += " again"
 	}
 	if s.About.Topic != "raft" && s.About.Topic != "heartbeat" {
 		class = strings.Replace(class, termClass(s.About.Term), "tx", 1)
 	}
 	a := arrow{from: from, to: to, sent: s, group: fmt.Sprintf(`<g class="ev %s" data-id="%d" data-from="%d">`, class, e.ID, s.ID)}
-	c.put(`%s<title>%s</title>`, a.group, html.EscapeString(c.messageTitle(s, e, again)))
-	slow := e.Kind == Receive && c.axis.broken(s.At, e.At) && !c.waits(e)
+	c.printf(`%s<title>%s</title>`, a.group, html.EscapeString(c.messageTitle(s, e, duplicate)))
+	slow := e.Kind == Receive && c.axis.hasBreak(s.At, e.At) && !c.delayedByPause(e)
 	switch e.Kind {
 	case Receive:
 		if slow { // show how it left and how it came
-			c.put(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, from.x+stub, from.y+stub*sign(to.y-from.y))
+			c.printf(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/>`, from.x, from.y, from.x+stub, from.y+stub*sign(to.y-from.y))
 			a.from = point{to.x - stub, to.y - stub*sign(to.y-from.y)}
 		}
 		c.arrowhead(a.from, to)
 	case Drop:
-		a.to = between(from, to, 0.7)
-		c.put(`<path class="lost" d="M%.1f %.1fl8 8m0 -8l-8 8"/>`, a.to.x-4, a.to.y-4)
+		a.to = interpolate(from, to, 0.7)
+		c.printf(`<path class="lost" d="M%.1f %.1fl8 8m0 -8l-8 8"/>`, a.to.x-4, a.to.y-4)
 	case Stall:
-		a.to = between(from, to, 0.5)
-		c.put(`<path class="lost" d="M%.1f %.1fh12"/>`, a.to.x-6, a.to.y)
+		a.to = interpolate(from, to, 0.5)
+		c.printf(`<path class="lost" d="M%.1f %.1fh12"/>`, a.to.x-6, a.to.y)
 	}
-	c.put(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/></g>`+"\n", a.from.x, a.from.y, a.to.x, a.to.y)
+	c.printf(`<path class="wire" d="M%.1f %.1fL%.1f %.1f"/></g>`+"\n", a.from.x, a.from.y, a.to.x, a.to.y)
 	if !c.hidden(s) {
-		c.sheet.line(a.from, a.to)
-		c.sheet.take(level(a.to.x-4, a.to.y+4), 8)
+		c.sheet.addLine(a.from, a.to)
+		c.sheet.reserve(horizontal(a.to.x-4, a.to.y+4), 8)
 	}
-	if !again && !slow {
+	if !duplicate && !slow {
 		c.arrows = append(c.arrows, a)
 	}
 }
@@ -74,7 +74,7 @@ type arrow struct {
 }
 
 // hidden reports whether a message is seen only by a reader who asks for gossip.
-func (p *picture) hidden(e *Event) bool { return e.gossip() && !p.gossips }
+func (p *picture) hidden(e *Event) bool { return e.isGossip() && !p.gossipOnly }
 
 // stub is how much is shown, in each direction, of the two ends of an arrow
 // across a break.
@@ -91,24 +91,24 @@ func (c *canvas) ends(s, e *Event) (from, to point) {
 	from = point{c.x(s.At), c.laneY[c.laneOf[s.Host]] + 4*down}
 	to = point{c.x(e.At), c.laneY[c.laneOf[s.Peer]] - 5*down}
 	lost := e.Kind != Receive
-	if lost && (to.x-from.x < axisFlight/2 || c.axis.broken(s.At, e.At) || !c.shown[e.ID]) || c.waits(e) {
-		to.x = from.x + axisFlight/2
+	if lost && (to.x-from.x < axisLatency/2 || c.axis.hasBreak(s.At, e.At) || !c.shown[e.ID]) || c.delayedByPause(e) {
+		to.x = from.x + axisLatency/2
 	}
 	return from, to
 }
 
-func between(a, b point, part float64) point {
-	return point{a.x + (b.x-a.x)*part, a.y + (b.y-a.y)*part}
+func interpolate(a, b point, fraction float64) point {
+	return point{a.x + (b.x-a.x)*fraction, a.y + (b.y-a.y)*fraction}
 }
 
-func (c *canvas) messageTitle(s, e *Event, again bool) string {
+func (c *canvas) messageTitle(s, e *Event, duplicate bool) string {
 	t := fmt.Sprintf("%s to %s: %s\nsent %.6f s", c.record.HostName(s.Host), c.record.HostName(s.Peer), brief(c.record, s), s.At.Seconds())
 	switch {
 	case e.Kind == Drop:
 		return t + fmt.Sprintf(", lost %.6f s: %s", e.At.Seconds(), e.Text)
 	case e.Kind == Stall:
 		return t + fmt.Sprintf(", waits at %.6f s: %s", e.At.Seconds(), e.Text)
-	case again:
+	case duplicate:
 		return t + fmt.Sprintf(", arrives again %.6f s", e.At.Seconds())
 	}
 	return t + fmt.Sprintf(", arrives %.6f s", e.At.Seconds())
@@ -117,10 +117,10 @@ func (c *canvas) messageTitle(s, e *Event, again bool) string {
 // arrowhead ends an arrow.
 func (c *canvas) arrowhead(from, to point) {
 	a := math.Atan2(to.y-from.y, to.x-from.x)
-	const long, wide = 7.0, 0.42
-	l := point{to.x - long*math.Cos(a-wide), to.y - long*math.Sin(a-wide)}
-	r := point{to.x - long*math.Cos(a+wide), to.y - long*math.Sin(a+wide)}
-	c.put(`<path class="head" d="M%.1f %.1fL%.1f %.1fL%.1f %.1fz"/>`, to.x, to.y, l.x, l.y, r.x, r.y)
+	const length, spread = 7.0, 0.42
+	l := point{to.x - length*math.Cos(a-spread), to.y - length*math.Sin(a-spread)}
+	r := point{to.x - length*math.Cos(a+spread), to.y - length*math.Sin(a+spread)}
+	c.printf(`<path class="head" d="M%.1f %.1fL%.1f %.1fL%.1f %.1fz"/>`, to.x, to.y, l.x, l.y, r.x, r.y)
 }
 
 // labelArrows writes the labels of the messages, on top of all arrows. Where there is
@@ -141,29 +141,29 @@ func (c *canvas) labelArrows() {
 		if label == "" {
 			continue
 		}
-		wide := textWidth(label)
-		if at, found := c.sheet.choose(a.spots(wide), wide, mostHidden); found {
-			c.put(`%s<text transform="translate(%.1f %.1f)rotate(%.1f)">%s</text></g>`+"\n", a.group, at.x, at.y, at.angle*180/math.Pi, html.EscapeString(label))
+		width := textWidth(label)
+		if at, found := c.sheet.choose(a.spots(width), width, maxCovered); found {
+			c.printf(`%s<text transform="translate(%.1f %.1f)rotate(%.1f)">%s</text></g>`+"\n", a.group, at.x, at.y, at.angle*180/math.Pi, html.EscapeString(label))
 		}
 	}
 }
 
-// mostHidden is how many squares of other lines the label of a message may hide: those
+// maxCovered is how many squares of other lines the label of a message may hide: those
 // of about three that cross it. With more, nobody could tell to which it belongs.
-const mostHidden = 26
+const maxCovered = 26
 
 // spots returns the places along an arrow for a label: from the middle outwards, first
 // above the arrow and then below it.
-func (a arrow) spots(wide float64) (list []spot) {
-	long := math.Hypot(a.to.x-a.from.x, a.to.y-a.from.y)
-	if long < 0.8*wide {
+func (a arrow) spots(width float64) (list []spot) {
+	length := math.Hypot(a.to.x-a.from.x, a.to.y-a.from.y)
+	if length < 0.8*width {
 		return nil
 	}
 	angle := math.Atan2(a.to.y-a.from.y, a.to.x-a.from.x)
 	sin, cos := math.Sincos(angle)
-	for _, up := range []float64{5, -textHigh - 1} {
-		for _, part := range []float64{0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9, 0, 1} {
-			along := (long - wide) * part
+	for _, up := range []float64{5, -textHeight - 1} {
+		for _, fraction := range []float64{0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9, 0, 1} {
+			along := (length - width) * fraction
 			list = append(list, spot{point{a.from.x + along*cos + up*sin, a.from.y + along*sin - up*cos}, angle})
 		}
 	}
@@ -173,90 +173,90 @@ func (a arrow) spots(wide float64) (list []spot) {
 // drawHostEvents draws the events of the hosts. Boxes come before the other labels,
 // because they have the least choice of a place.
 func (c *canvas) drawHostEvents() {
-	var boxes, moments []*Event
+	var boxes, markers []*Event
 	for id, shown := range c.shown {
 		if !shown {
 			continue
 		}
 		switch e := c.record.Event(id); {
 		case e.Kind == Broken:
-			c.drawBroken(e)
+			c.drawViolation(e)
 		case e.Host == World || c.laneOf[e.Host] < 0:
 		case e.Kind == Append, e.Kind == Commit:
 			boxes = append(boxes, e)
 		default:
-			moments = append(moments, e)
+			markers = append(markers, e)
 		}
 	}
 	for _, e := range boxes {
 		c.drawBox(e, c.laneOf[e.Host])
 	}
-	for _, e := range moments {
-		c.drawMoment(e, c.laneOf[e.Host])
+	for _, e := range markers {
+		c.drawMarker(e, c.laneOf[e.Host])
 	}
 }
 
-func (c *canvas) drawMoment(e *Event, lane int) {
+func (c *canvas) drawMarker(e *Event, lane int) {
 	x, y := c.x(e.At), c.laneY[lane]
 	class := e.Kind.String() + " " + termClass(e.State.Term)
 	switch e.Kind {
 	case Sync:
-		c.group(e, class)
-		c.put(`<path d="M%.1f %.1fl3 5h-6z"/></g>`+"\n", x, y+5)
+		c.openGroup(e, class)
+		c.printf(`<path d="M%.1f %.1fl3 5h-6z"/></g>`+"\n", x, y+5)
 		return
 	case Say:
-		c.group(e, sayClass(e))
+		c.openGroup(e, sayClass(e))
 	case Crash, Stop, Start, Stand, Vote, Lead, Yield, Truncate, Snapshot:
-		c.group(e, class)
+		c.openGroup(e, class)
 	default:
 		return
 	}
 	switch e.Kind {
 	case Crash:
-		c.put(`<path class="x" d="M%.1f %.1fl12 12m0 -12l-12 12"/>`, x-6, y-6)
+		c.printf(`<path class="x" d="M%.1f %.1fl12 12m0 -12l-12 12"/>`, x-6, y-6)
 	case Stop:
-		c.put(`<path class="x" d="M%.1f %.1fv14"/>`, x, y-7)
+		c.printf(`<path class="x" d="M%.1f %.1fv14"/>`, x, y-7)
 	case Start, Stand:
-		c.put(`<circle class="ring" cx="%.1f" cy="%.1f" r="4.5"/>`, x, y)
+		c.printf(`<circle class="ring" cx="%.1f" cy="%.1f" r="4.5"/>`, x, y)
 	default:
-		c.put(`<circle class="dot" cx="%.1f" cy="%.1f" r="4"/>`, x, y)
+		c.printf(`<circle class="dot" cx="%.1f" cy="%.1f" r="4"/>`, x, y)
 	}
 	if label := eventLabel(c.record, e); label != "" {
-		left, right := x-textWidth(label)-2, c.inside(x+2, label)
-		near := []spot{level(right, y-11), level(left, y-11), level(right, y+20), level(left, y+20)}
+		left, right := x-textWidth(label)-2, c.clampLabel(x+2, label)
+		near := []spot{horizontal(right, y-11), horizontal(left, y-11), horizontal(right, y+20), horizontal(left, y+20)}
 		if e.Kind == Lead { // it may stand further along the thick line, clear of the first messages
-			near = append(near, level(x+34, y+24))
+			near = append(near, horizontal(x+34, y+24))
 		}
 		if !c.write(label, near...) {
-			c.write(label, level(right, y-27), level(left, y-27))
+			c.write(label, horizontal(right, y-27), horizontal(left, y-27))
 		}
 	}
-	c.put("</g>\n")
+	c.printf("</g>\n")
 }
 
 // drawBox draws the indexes that were appended or committed, in a box below the
 // line: hollow for what is appended, full for what is committed.
 func (c *canvas) drawBox(e *Event, lane int) {
 	label := span(e.About.First, e.About.Last)
-	wide := textWidth(label) + boxWide
+	width := textWidth(label) + boxPadding
 	x, y := c.x(e.At)-2, c.laneY[lane]+24
-	for _, spots := range [][]spot{{level(x, y)}, {level(x, y+17)}, {level(x+10, y), level(x+10, y+17)}} {
-		if at, found := c.sheet.choose(spots, wide, math.MaxInt); found {
-			c.group(e, "box "+e.Kind.String()+" "+termClass(e.State.Term))
-			c.put(`<rect x="%.1f" y="%.1f" width="%.1f" height="15" rx="2"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
-				at.x, at.y-12, wide, at.x+wide/2, at.y, label)
+	for _, spots := range [][]spot{{horizontal(x, y)}, {horizontal(x, y+17)}, {horizontal(x+10, y), horizontal(x+10, y+17)}} {
+		if at, found := c.sheet.choose(spots, width, math.MaxInt); found {
+			c.openGroup(e, "box "+e.Kind.String()+" "+termClass(e.State.Term))
+			c.printf(`<rect x="%.1f" y="%.1f" width="%.1f" height="15" rx="2"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
+				at.x, at.y-12, width, at.x+width/2, at.y, label)
 			return
 		}
 	}
 }
 
-// drawBroken draws the line at which a rule breaks.
-func (c *canvas) drawBroken(e *Event) {
+// drawViolation draws the line at which a rule breaks.
+func (c *canvas) drawViolation(e *Event) {
 	x, label := c.x(e.At)+4, "broken: "+e.Text
 	top, bottom := point{x, c.laneY[0] - 44}, point{x, c.barTop - 24}
-	c.sheet.line(top, bottom)
-	c.group(e, "broken")
-	c.put(`<path d="M%.1f %.1fV%.1f"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
+	c.sheet.addLine(top, bottom)
+	c.openGroup(e, "broken")
+	c.printf(`<path d="M%.1f %.1fV%.1f"/><text x="%.1f" y="%.1f">%s</text></g>`+"\n",
 		x, top.y, bottom.y, max(x, 1.1*textWidth(label)), c.barTop-9, html.EscapeString(label))
 }
 
@@ -264,30 +264,30 @@ func (c *canvas) drawBroken(e *Event) {
 // went to. The lowest row comes first, so that its threads pass behind the others.
 func (c *canvas) drawBars() {
 	for _, b := range slices.SortedStableFunc(slices.Values(c.bars), func(a, b bar) int { return b.row - a.row }) {
-		from := c.x(b.ask.At)
-		to, class := c.wide-rightPad, "bar open"
-		id := b.ask.ID
-		if b.answer != nil {
-			to, class, id = c.x(b.answer.At), "bar ok", b.answer.ID
-			if b.answer.About.Failed {
+		from := c.x(b.request.At)
+		to, class := c.width-rightPad, "bar open"
+		id := b.request.ID
+		if b.response != nil {
+			to, class, id = c.x(b.response.At), "bar ok", b.response.ID
+			if b.response.About.Failed {
 				class = "bar failed"
 			}
 		}
 		y := c.barTop + float64(b.row)*barRow
-		c.put(`<g class="ev %s" data-id="%d" data-from="%d"><title>%s</title>`, class, id, b.ask.ID, html.EscapeString(c.barTitle(b)))
-		c.put(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, from, c.laneY[c.laneOf[b.ask.Host]]+8, y)
-		if b.answer != nil {
-			c.put(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, to, c.laneY[c.laneOf[b.ask.Host]]+8, y)
+		c.printf(`<g class="ev %s" data-id="%d" data-from="%d"><title>%s</title>`, class, id, b.request.ID, html.EscapeString(c.barTitle(b)))
+		c.printf(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, from, c.laneY[c.laneOf[b.request.Host]]+8, y)
+		if b.response != nil {
+			c.printf(`<path class="thread" d="M%.1f %.1fV%.1f"/>`, to, c.laneY[c.laneOf[b.request.Host]]+8, y)
 		}
-		c.put(`<rect x="%.1f" y="%.1f" width="%.1f" height="17" rx="3"/>`, from, y, max(to-from, 4))
-		c.put(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", gutter+c.barText(b), y+13, html.EscapeString(barLabel(b)))
+		c.printf(`<rect x="%.1f" y="%.1f" width="%.1f" height="17" rx="3"/>`, from, y, max(to-from, 4))
+		c.printf(`<text x="%.1f" y="%.1f">%s</text></g>`+"\n", gutter+c.barLabelX(b), y+13, html.EscapeString(barLabel(b)))
 	}
 }
 
 func (c *canvas) barTitle(b bar) string {
-	t := c.title(b.ask)
-	if b.answer != nil {
-		t += "\n" + c.title(b.answer)
+	t := c.title(b.request)
+	if b.response != nil {
+		t += "\n" + c.title(b.response)
 	}
 	return t
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // text tells what a host did in one go.
-func (s *slice) text(events []int) string {
+func (s *explainer) text(events []int) string {
 	var parts []string
 	for _, id := range events {
 		parts = append(parts, eventText(s.record, s.record.Event(id)))
@@ -52,7 +52,7 @@ func (x *Explanation) Short(lines int) string {
 	var t strings.Builder
 	from := max(0, len(x.Lines)-lines)
 	fmt.Fprintf(&t, "what led to it, the last %d of %d lines:\n", len(x.Lines)-from, len(x.Lines))
-	x.list(&t, from)
+	x.writeLines(&t, from)
 	return t.String()
 }
 
@@ -69,36 +69,36 @@ func (x *Explanation) Short(lines int) string {
 func (x *Explanation) String() string {
 	var t strings.Builder
 	b := &x.Breach
-	on, told := "", 0
+	on, shown := "", 0
 	if len(x.Hosts) > 0 {
 		on = " on " + strings.Join(x.Hosts, ", ")
 	}
 	for _, l := range x.Lines {
-		told += len(l.Events)
+		shown += len(l.Events)
 	}
 	fmt.Fprintf(&t, "%s (%s): broken at %.6fs%s\n", b.Rule, b.Section, b.At.Seconds(), on)
 	fmt.Fprintf(&t, "    %s\nfound: %s (%s)\n", b.Says, b.Detail, b.Where)
-	fmt.Fprintf(&t, "what led to it, %d of %d events:\n", told, x.Past)
-	x.list(&t, 0)
+	fmt.Fprintf(&t, "what led to it, %d of %d events:\n", shown, x.Past)
+	x.writeLines(&t, 0)
 	fmt.Fprintf(&t, "replay: %s (with -html FILE it is drawn)\n", b.Replay)
 	return t.String()
 }
 
-// list writes the lines from one on.
-func (x *Explanation) list(t *strings.Builder, from int) {
+// writeLines writes the lines from one on.
+func (x *Explanation) writeLines(t *strings.Builder, from int) {
 	for i, l := range x.Lines[from:] {
 		host := l.Host
 		if len(host) > 4 {
 			host += " "
 		}
-		fmt.Fprintf(t, "%3d %11.6f  %-5s%s%s\n", from+i+1, l.At.Seconds(), host, l.Text, arrows(l.Follows))
+		fmt.Fprintf(t, "%3d %11.6f  %-5s%s%s\n", from+i+1, l.At.Seconds(), host, l.Text, formatCauses(l.Follows))
 	}
 }
 
-// arrows names the lines from which a line follows.
-func arrows(follows []int) string {
+// formatCauses names the lines from which a line follows.
+func formatCauses(causes []int) string {
 	s := ""
-	for i, n := range follows {
+	for i, n := range causes {
 		s += []string{"  <- ", ", "}[min(i, 1)] + strconv.Itoa(n+1)
 	}
 	return s

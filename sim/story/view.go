@@ -43,7 +43,7 @@ type viewEvent struct {
 // NewView lays out a window of a run. x may be nil.
 func NewView(r *Record, x *Explanation, w Window) View {
 	c := newCanvas(newPicture(r, x, w))
-	v := View{SVG: string(c.draw(false)), Lanes: []viewLane{}, Events: []viewEvent{}, Left: c.left, Story: x}
+	v := View{SVG: string(c.draw(false)), Lanes: []viewLane{}, Events: []viewEvent{}, Left: c.omitted, Story: x}
 	for lane, h := range c.lanes {
 		v.Lanes = append(v.Lanes, viewLane{r.HostName(h), c.laneY[lane]})
 	}
@@ -58,16 +58,16 @@ func NewView(r *Record, x *Explanation, w Window) View {
 		}
 		v.Events = append(v.Events, viewEvent{
 			ID: e.ID, At: e.At, X: math.Round(10*c.x(e.At)) / 10, Host: r.HostName(e.Host), Kind: e.Kind.String(),
-			Text: eventText(r, e), Past: c.reasons(e), Label: e.About.Label, Asked: e.About.Asked, Failed: e.About.Failed,
-			Quiet: c.quiet(e), States: changed,
+			Text: eventText(r, e), Past: c.shownCauses(e), Label: e.About.Label, Asked: e.About.Asked, Failed: e.About.Failed,
+			Quiet: c.isMinor(e), States: changed,
 		})
 		changed = map[string]State{}
 	}
 	return v
 }
 
-// quiet reports whether an event is too small to be a step of its own.
-func (p *picture) quiet(e *Event) bool {
+// isMinor reports whether an event is too small to be a step of its own.
+func (p *picture) isMinor(e *Event) bool {
 	switch e.Kind {
 	case Send, Cut, Heal:
 		return true
@@ -85,9 +85,9 @@ func (s State) String() string {
 	return fmt.Sprintf("%s, term %d, log to %d, committed %d", s.Role, s.Term, s.Last, s.Commit)
 }
 
-// reasons returns the nearest events that the picture shows from which causes
+// shownCauses returns the nearest events that the picture shows from which causes
 // lead to one; of a leader all the votes that made it one.
-func (p *picture) reasons(e *Event) []int {
+func (p *picture) shownCauses(e *Event) []int {
 	past := []int{}
 	for id := e.Cause; id != 0; id = p.record.Event(id).Cause {
 		if p.shown[id] {

@@ -11,37 +11,37 @@ type Window struct {
 	From, To time.Duration // of virtual time; both 0: what is interesting
 }
 
-// mostDrawn is how many events a picture has at most, but for gossip. What does
+// maxDrawn is how many events a picture has at most, but for gossip. What does
 // not fit is left out, and the picture says so.
-const mostDrawn = 600
+const maxDrawn = 600
 
-// stretch is a piece of time that is drawn, both ends included.
-type stretch struct{ from, to time.Duration }
+// timeRange is a piece of time that is drawn, both ends included.
+type timeRange struct{ from, to time.Duration }
 
 // latency returns how long a message between servers takes, in the median.
 func (r *Record) latency() time.Duration {
-	var took []time.Duration
+	var latencies []time.Duration
 	for i := range r.Events {
 		e := &r.Events[i]
-		if e.Kind == Receive && (e.About.Topic == "raft" || e.About.Topic == "heartbeat" || r.several() && r.Datacenters[e.Host] != r.Datacenters[e.Peer]) {
-			took = append(took, e.At-r.Event(e.Cause).At)
+		if e.Kind == Receive && (e.About.Topic == "raft" || e.About.Topic == "heartbeat" || r.multiDatacenter() && r.Datacenters[e.Host] != r.Datacenters[e.Peer]) {
+			latencies = append(latencies, e.At-r.Event(e.Cause).At)
 		}
-		if len(took) == 5000 {
+		if len(latencies) == 5000 {
 			break
 		}
 	}
-	if len(took) == 0 {
+	if len(latencies) == 0 {
 		return r.gossipLatency()
 	}
-	slices.Sort(took)
-	return max(took[len(took)/2], 10*time.Microsecond)
+	slices.Sort(latencies)
+	return max(latencies[len(latencies)/2], 10*time.Microsecond)
 }
 
-// stretches returns what to draw, in order: the window; or the moments of the
+// timeRanges returns what to draw, in order: the window; or the moments of the
 // explanation, if there is one; or else those that matter most, as many as fit.
-func (r *Record) stretches(x *Explanation, w Window) []stretch {
+func (r *Record) timeRanges(x *Explanation, w Window) []timeRange {
 	if w.To > 0 {
-		return []stretch{r.fit(stretch{w.From, w.To})}
+		return []timeRange{r.fit(timeRange{w.From, w.To})}
 	}
 	type moment struct {
 		at     time.Duration
@@ -53,31 +53,31 @@ func (r *Record) stretches(x *Explanation, w Window) []stretch {
 			all = append(all, moment{l.At, 1})
 		}
 	} else {
-		elects := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Kind == Stand })
-		for _, at := range r.caughtUp() {
+		hasElections := slices.ContainsFunc(r.Events, func(e Event) bool { return e.Kind == Stand })
+		for _, at := range r.catchUpTimes() {
 			all = append(all, moment{at, 8})
 		}
 		for i := range r.Events {
-			if n := max(r.interest(&r.Events[i]), r.interestInDetail(&r.Events[i], elects)); n > 0 {
+			if n := max(r.interest(&r.Events[i]), r.detailInterest(&r.Events[i], hasElections)); n > 0 {
 				all = append(all, moment{r.Events[i].At, n})
 			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b moment) int { return cmp.Compare(b.weight, a.weight) })
 	l := r.latency()
-	var list []stretch
+	var list []timeRange
 	for _, m := range all {
-		more := union(list, stretch{m.at - 2*l, m.at + 3*l})
-		if r.count(more) > mostDrawn || r.Detailed && len(more) > mostStretches {
+		extended := union(list, timeRange{m.at - 2*l, m.at + 3*l})
+		if r.count(extended) > maxDrawn || r.Detailed && len(extended) > maxTimeRanges {
 			break
 		}
-		list = more
+		list = extended
 	}
 	return list
 }
 
-// caughtUp returns when servers that were started again first learnt what is committed.
-func (r *Record) caughtUp() (times []time.Duration) {
+// catchUpTimes returns when servers that were started again first learnt what is committed.
+func (r *Record) catchUpTimes() (times []time.Duration) {
 	behind := make([]bool, len(r.Hosts))
 	for i := range r.Events {
 		switch e := &r.Events[i]; {
@@ -115,32 +115,32 @@ func (r *Record) interest(e *Event) int {
 }
 
 // union adds a stretch to others, and makes one of those that meet.
-func union(list []stretch, s stretch) []stretch {
+func union(list []timeRange, s timeRange) []timeRange {
 	s.from = max(s.from, 0)
-	out := make([]stretch, 0, len(list)+1)
+	out := make([]timeRange, 0, len(list)+1)
 	for _, o := range list {
 		if o.to < s.from || s.to < o.from {
 			out = append(out, o)
 			continue
 		}
-		s = stretch{min(s.from, o.from), max(s.to, o.to)}
+		s = timeRange{min(s.from, o.from), max(s.to, o.to)}
 	}
 	out = append(out, s)
-	slices.SortFunc(out, func(a, b stretch) int { return cmp.Compare(a.from, b.from) })
+	slices.SortFunc(out, func(a, b timeRange) int { return cmp.Compare(a.from, b.from) })
 	return out
 }
 
-// first returns the place of the first event at the time or later.
-func (r *Record) first(at time.Duration) int {
+// firstIndexAt returns the place of the first event at the time or later.
+func (r *Record) firstIndexAt(at time.Duration) int {
 	i, _ := slices.BinarySearchFunc(r.Events, at, func(e Event, t time.Duration) int { return cmp.Compare(e.At, t) })
 	return i
 }
 
 // count returns how many events that count are in the stretches.
-func (r *Record) count(list []stretch) (n int) {
+func (r *Record) count(list []timeRange) (n int) {
 	for _, s := range list {
-		for i := r.first(s.from); i < len(r.Events) && r.Events[i].At <= s.to; i++ {
-			if r.Events[i].drawn() && !r.Events[i].gossip() {
+		for i := r.firstIndexAt(s.from); i < len(r.Events) && r.Events[i].At <= s.to; i++ {
+			if r.Events[i].drawable() && !r.Events[i].isGossip() {
 				n++
 			}
 		}
@@ -149,23 +149,23 @@ func (r *Record) count(list []stretch) (n int) {
 }
 
 // fit cuts a stretch off where it has too many events.
-func (r *Record) fit(s stretch) stretch {
+func (r *Record) fit(s timeRange) timeRange {
 	n := 0
-	for i := r.first(s.from); i < len(r.Events) && r.Events[i].At <= s.to; i++ {
-		if e := &r.Events[i]; e.drawn() && !e.gossip() {
-			if n++; n > mostDrawn {
-				return stretch{s.from, e.At - 1}
+	for i := r.firstIndexAt(s.from); i < len(r.Events) && r.Events[i].At <= s.to; i++ {
+		if e := &r.Events[i]; e.drawable() && !e.isGossip() {
+			if n++; n > maxDrawn {
+				return timeRange{s.from, e.At - 1}
 			}
 		}
 	}
 	return s
 }
 
-// drawn reports whether a picture shows events of the kind.
-func (e *Event) drawn() bool {
+// drawable reports whether a picture shows events of the kind.
+func (e *Event) drawable() bool {
 	return (e.Kind != Say || e.About.Label != "") && e.Kind != Apply && e.Kind != Tick && e.Kind != Follow && e.Kind != Other
 }
 
-// gossip reports whether an event is about a message of gossip, of which there
+// isGossip reports whether an event is about a message of gossip, of which there
 // are so many that a picture shows them only when asked to.
-func (e *Event) gossip() bool { return e.About.Topic == "gossip" || e.About.Topic == "exchange" }
+func (e *Event) isGossip() bool { return e.About.Topic == "gossip" || e.About.Topic == "exchange" }

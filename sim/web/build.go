@@ -84,14 +84,14 @@ var markdownLink = regexp.MustCompile(`\]\(([^)#:\s]+)[)#]`)
 // leaves out what is no file of the repository, such as a folder. The site shows a
 // link to that as plain text.
 func (s site) addLinked(repo fs.FS, name string) {
-	if _, ok := s[served(name)]; ok {
+	if _, ok := s[sitePath(name)]; ok {
 		return
 	}
 	content, err := fs.ReadFile(repo, name)
 	if err != nil {
 		return
 	}
-	s[served(name)] = content
+	s[sitePath(name)] = content
 	if path.Ext(name) == ".md" {
 		for _, m := range markdownLink.FindAllSubmatch(content, -1) {
 			s.addLinked(repo, path.Join(path.Dir(name), string(m[1])))
@@ -99,9 +99,9 @@ func (s site) addLinked(repo fs.FS, name string) {
 	}
 }
 
-// served returns the name of a file in the site. Go files become text files, or
+// sitePath returns the name of a file in the site. Go files become text files, or
 // "go build ./..." would compile a site that was written into the checkout.
-func served(name string) string {
+func sitePath(name string) string {
 	if path.Ext(name) == ".go" {
 		return name + ".txt"
 	}

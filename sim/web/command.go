@@ -35,7 +35,7 @@ func Run(ctx context.Context, out io.Writer, args []string) error {
 }
 
 func export(ctx context.Context, out io.Writer, dir string) error {
-	if err := checkFolder(dir); err != nil {
+	if err := checkOutputDir(dir); err != nil {
 		return err
 	}
 	s, err := build(ctx, out)

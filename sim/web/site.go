@@ -31,8 +31,8 @@ func (s site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 }
 
-// checkFolder refuses a folder in which the site could overwrite other files.
-func checkFolder(dir string) error {
+// checkOutputDir refuses a folder in which the site could overwrite other files.
+func checkOutputDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -10,7 +10,7 @@ import (
 	"testing/fstest"
 )
 
-func TestTheSiteServesWhatTheBookLinksToAndNothingElse(t *testing.T) {
+func TestSiteServesOnlyLinkedFiles(t *testing.T) {
 	s := site{}
 	err := s.addSources(fstest.MapFS{
 		"sim/web/page/index.html": {},
@@ -31,10 +31,10 @@ func TestTheSiteServesWhatTheBookLinksToAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestASiteOverwritesOnlyASite(t *testing.T) {
+func TestExportOverwritesOnlyExistingSite(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	for range 2 {
-		if err := checkFolder(dir); err != nil {
+		if err := checkOutputDir(dir); err != nil {
 			t.Fatal(err)
 		}
 		if err := (site{programFile: nil, "docs/01.md": nil}).write(dir); err != nil {
@@ -44,7 +44,7 @@ func TestASiteOverwritesOnlyASite(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, programFile)); err != nil {
 		t.Fatal(err)
 	}
-	if checkFolder(dir) == nil {
+	if checkOutputDir(dir) == nil {
 		t.Error("a folder with other files is accepted")
 	}
 }

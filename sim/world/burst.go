@@ -11,8 +11,8 @@ import (
 
 // The limits of a burst, which are those of internal/agent/loop.
 const (
-	burstSize = 512
-	burstTime = 10 * time.Millisecond
+	maxBurstEvents = 512
+	maxBurstTime   = 10 * time.Millisecond
 )
 
 // burst is a series of events that a server handles before its effects are taken,
@@ -31,48 +31,48 @@ type burst struct {
 	end    time.Duration // the world's time; valid if events > 0
 }
 
-// handled must follow each event that may be part of a burst. It takes the effects
+// afterEvent must follow each event that may be part of a burst. It takes the effects
 // of the core, now or at the end of the burst.
-func (p *process) handled() {
+func (p *process) afterEvent() {
 	b, w := &p.burst, p.host.world
 	if b.events == 0 {
-		end := w.now + p.drawBurst()
+		end := w.now + p.randomBurstTime()
 		if b.end = end; end > w.now {
-			p.later(end-w.now, func() {
+			p.after(end-w.now, func() {
 				if b.events > 0 && b.end == end {
-					p.carryOut()
+					p.applyEffects()
 				}
 			})
 		}
 	}
-	if b.events++; b.events >= burstSize || w.now >= b.end {
-		p.carryOut()
+	if b.events++; b.events >= maxBurstEvents || w.now >= b.end {
+		p.applyEffects()
 		return
 	}
-	p.cpu.spend(w.now)
+	p.cpu.charge(w.now)
 }
 
-// drawBurst returns the length of the next burst. Half of them are a single event.
-func (p *process) drawBurst() time.Duration {
+// randomBurstTime returns the length of the next burst. Half of them are a single event.
+func (p *process) randomBurstTime() time.Duration {
 	b, w := &p.burst, p.host.world
-	if w.longestBurst == 0 {
+	if w.maxBurst == 0 {
 		return 0
 	}
 	if b.rand == nil {
-		b.rand = kernel.Stream(w.seed, fmt.Sprintf("bursts %s %d", p.host.name, p.life))
+		b.rand = kernel.Stream(w.seed, fmt.Sprintf("bursts %s %d", p.host.name, p.generation))
 	}
 	if b.rand.IntN(2) == 0 {
 		return 0
 	}
-	return kernel.Uniform(b.rand, 0, w.longestBurst)
+	return kernel.Uniform(b.rand, 0, w.maxBurst)
 }
 
-// bursts sets the longest burst of all servers.
-func (p *player) bursts(st scenario.Step) error {
+// setBursts sets the longest burst of all servers.
+func (p *runner) setBursts(st scenario.Step) error {
 	d, err := time.ParseDuration(st.Args[0])
-	if err != nil || d < 0 || d > burstTime {
-		return fmt.Errorf("%q is not a duration from 0s to %v", st.Args[0], burstTime)
+	if err != nil || d < 0 || d > maxBurstTime {
+		return fmt.Errorf("%q is not a duration from 0s to %v", st.Args[0], maxBurstTime)
 	}
-	p.longestBurst = d
+	p.maxBurst = d
 	return nil
 }

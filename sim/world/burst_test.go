@@ -9,7 +9,7 @@ import (
 
 // A snapshot replaces the state of a server and wakes its blocking queries. The
 // checkers must know of the snapshot by then, whatever the length of the burst.
-func TestASnapshotWakesWatchesDuringBursts(t *testing.T) {
+func TestSnapshotWakesWatchesDuringBursts(t *testing.T) {
 	s, err := scenario.Parse("bursts", `bursts 10ms
 servers 3 snapshot=10
 expect voters n1,n2,n3
@@ -34,6 +34,6 @@ wait 5s`)
 	}
 }
 
-func TestARestoreWithoutAServerDoesNothing(t *testing.T) {
-	holds(t, three+"kill all\nrestore a\n")
+func TestRestoreWithoutServerIsNoOp(t *testing.T) {
+	mustPass(t, threeServers+"kill all\nrestore a\n")
 }

@@ -17,10 +17,10 @@ type clock struct {
 
 // skew is the error of a host's clock, from the next start of its agent on.
 type skew struct {
-	offset  time.Duration // what it shows then
-	drift   fault.PPM     // how much faster it runs; negative: slower
-	shifted *injection    // the step that set the offset, or nil
-	drifted *injection    // the step that set the drift, or nil
+	offset      time.Duration // what it shows then
+	drift       fault.PPM     // how much faster it runs; negative: slower
+	offsetCause *injection    // the step that set the offset, or nil
+	driftCause  *injection    // the step that set the drift, or nil
 }
 
 // never is a deadline that does not come. It is small enough to add a duration
@@ -58,19 +58,19 @@ func (c clock) world(local time.Duration) time.Duration {
 //	          v   v v        v
 //	handled   1   |<-2->|<-3->|<-4->|
 type cpu struct {
-	cost    time.Duration // of each event
-	free    time.Duration // when it will have finished the current event
-	queue   []func()      // events that wait
-	packets int           // how many of them are datagrams
-	waking  bool          // an event that calls drain is on the world's queue
-	working bool          // drain is handling an event
-	slow    *injection    // the step that made it slow, or nil
-	stopped *injection    // the step that stopped it, or nil
-	asleep  *sleep        // the whole machine is suspended; or nil
+	cost           time.Duration // of each event
+	freeAt         time.Duration // when it will have finished the current event
+	queue          []func()      // events that wait
+	packets        int           // how many of them are datagrams
+	drainScheduled bool          // an event that calls drain is on the world's queue
+	draining       bool          // drain is handling an event
+	slow           *injection    // the step that made it slow, or nil
+	paused         *injection    // the step that stopped it, or nil
+	suspended      *suspension   // the whole machine is suspended; or nil
 }
 
-// load is the speed of a host's CPU. It outlives the process.
-type load struct {
+// cpuLoad is the speed of a host's CPU. It outlives the process.
+type cpuLoad struct {
 	cost  time.Duration // of each event
 	cause *injection    // the step that set it, or nil
 }
@@ -78,85 +78,85 @@ type load struct {
 // How much the operating system buffers for an agent that does not read. Beyond
 // that, datagrams are dropped and connections stall.
 const (
-	socketPackets = 256
-	socketEvents  = 4096
+	maxBufferedPackets = 256
+	maxBufferedEvents  = 4096
 )
 
 // busy reports whether an event of the agent must wait.
 func (p *process) busy() bool {
 	c := p.cpu
-	return c != nil && !c.working && (c.stopped != nil || len(c.queue) > 0 || p.host.world.now < c.free)
+	return c != nil && !c.draining && (c.paused != nil || len(c.queue) > 0 || p.host.world.now < c.freeAt)
 }
 
-// full reports whether the system's buffers for the agent are full.
-func (p *process) full() bool { return p.cpu != nil && len(p.cpu.queue) >= socketEvents }
+// buffersFull reports whether the system's buffers for the agent are full.
+func (p *process) buffersFull() bool { return p.cpu != nil && len(p.cpu.queue) >= maxBufferedEvents }
 
-// turn calls do at once, or after the waiting events if the agent is busy.
-func (p *process) turn(do func()) {
+// runOrEnqueue calls do at once, or after the waiting events if the agent is busy.
+func (p *process) runOrEnqueue(do func()) {
 	if p.busy() {
-		p.wait(do)
+		p.enqueue(do)
 		return
 	}
 	do()
 }
 
-// wait calls do after all events that are waiting already.
-func (p *process) wait(do func()) {
+// enqueue calls do after all events that are waiting already.
+func (p *process) enqueue(do func()) {
 	c := p.cpu
 	c.slow.effect()
-	c.stopped.effect()
+	c.paused.effect()
 	c.queue = append(c.queue, do)
-	p.schedule()
+	p.scheduleDrain()
 }
 
-// waitPacket lets a datagram wait if there is room in the buffer. It reports
+// enqueuePacket lets a datagram wait if there is room in the buffer. It reports
 // whether there was.
-func (p *process) waitPacket(d *datagram) bool {
-	if p.cpu.packets >= socketPackets {
+func (p *process) enqueuePacket(d *datagram) bool {
+	if p.cpu.packets >= maxBufferedPackets {
 		d.lose()
 		return false
 	}
 	p.cpu.packets++
-	p.wait(func() {
+	p.enqueue(func() {
 		p.cpu.packets--
 		d.arrive(p)
 	})
 	return true
 }
 
-// schedule makes sure that drain is called as soon as the agent can continue.
-func (p *process) schedule() {
-	if c := p.cpu; !c.waking && c.stopped == nil && len(c.queue) > 0 {
-		c.waking = true
-		p.host.world.at(c.free, p.drain)
+// scheduleDrain makes sure that drain is called as soon as the agent can continue.
+func (p *process) scheduleDrain() {
+	if c := p.cpu; !c.drainScheduled && c.paused == nil && len(c.queue) > 0 {
+		c.drainScheduled = true
+		p.host.world.at(c.freeAt, p.drain)
 	}
 }
 
 // drain handles waiting events until one of them takes time.
 func (p *process) drain() {
 	c, w := p.cpu, p.host.world
-	c.waking = false
-	for len(c.queue) > 0 && p.alive() && c.stopped == nil && c.free <= w.now {
+	c.drainScheduled = false
+	for len(c.queue) > 0 && p.alive() && c.paused == nil && c.freeAt <= w.now {
 		do := c.queue[0]
 		c.queue = c.queue[1:]
-		c.working = true
+		c.draining = true
 		do()
-		c.working = false
+		c.draining = false
 	}
 	if p.alive() {
-		p.schedule()
+		p.scheduleDrain()
 	}
 }
 
-// spend adds the time that handling one event takes.
-func (c *cpu) spend(now time.Duration) {
+// charge adds the time that handling one event takes.
+func (c *cpu) charge(now time.Duration) {
 	if c != nil && c.cost > 0 {
-		c.free = max(c.free, now) + c.cost
+		c.freeAt = max(c.freeAt, now) + c.cost
 	}
 }
 
-// own gives the agent a cpu, if it has none.
-func (p *process) own() *cpu {
+// ensureCPU gives the agent a cpu, if it has none.
+func (p *process) ensureCPU() *cpu {
 	if p.cpu == nil {
 		p.cpu = &cpu{}
 	}
@@ -164,16 +164,16 @@ func (p *process) own() *cpu {
 }
 
 // pause stops the agent on a host for a time, or until resume if how is 0.
-func (h *host) pause(d *injection, how time.Duration) {
+func (h *host) pause(d *injection, duration time.Duration) {
 	p := h.proc
-	if p == nil || p.own().stopped != nil {
+	if p == nil || p.ensureCPU().paused != nil {
 		return
 	}
-	h.world.say(h.name, "stands still")
-	p.cpu.stopped = d
-	if how > 0 {
-		h.world.after(how, func() {
-			if p.alive() && p.cpu.stopped == d {
+	h.world.logf(h.name, "stands still")
+	p.cpu.paused = d
+	if duration > 0 {
+		h.world.after(duration, func() {
+			if p.alive() && p.cpu.paused == d {
 				h.resume()
 			}
 		})
@@ -182,51 +182,51 @@ func (h *host) pause(d *injection, how time.Duration) {
 
 // resume lets a stopped agent continue.
 func (h *host) resume() {
-	if p := h.proc; p != nil && p.cpu != nil && p.cpu.stopped != nil {
-		h.world.say(h.name, "goes on, %d events late", len(p.cpu.queue))
-		h.noteTrouble()
-		p.cpu.stopped = nil
+	if p := h.proc; p != nil && p.cpu != nil && p.cpu.paused != nil {
+		h.world.logf(h.name, "goes on, %d events late", len(p.cpu.queue))
+		h.recordImpairment()
+		p.cpu.paused = nil
 		h.world.check.Resumed(p)
-		p.cpu.free = max(p.cpu.free, h.world.now)
-		p.awake()
-		p.schedule()
+		p.cpu.freeAt = max(p.cpu.freeAt, h.world.now)
+		p.resumeClock()
+		p.scheduleDrain()
 	}
 }
 
-// slowDown sets how long an event takes on a host, from now on.
-func (h *host) slowDown(cost time.Duration, d *injection) {
-	h.noteTrouble()
-	h.load = load{cost, d}
+// setEventCost sets how long an event takes on a host, from now on.
+func (h *host) setEventCost(cost time.Duration, d *injection) {
+	h.recordImpairment()
+	h.load = cpuLoad{cost, d}
 	if p := h.proc; p != nil && (cost > 0 || p.cpu != nil) {
-		p.own().cost, p.cpu.slow = cost, d
+		p.ensureCPU().cost, p.cpu.slow = cost, d
 	}
 }
 
-// sleep is a pause in which the agent's clock stands still as well: the machine
+// suspension is a pause in which the agent's clock stands still as well: the machine
 // was suspended, or it is a virtual machine that was paused.
-type sleep struct {
-	since time.Duration // the world's time
-	told  bool          // afterwards the wall clock is set, from which the agent learns of the pause
+type suspension struct {
+	since      time.Duration // the world's time
+	detectable bool          // afterwards the wall clock is set, from which the agent learns of the pause
 }
 
 // suspend stops the clock of an agent that is already stopped.
-func (h *host) suspend(told bool) {
-	if p := h.proc; p != nil && p.cpu.asleep == nil {
-		p.cpu.asleep = &sleep{h.world.now, told}
+func (h *host) suspend(detectable bool) {
+	if p := h.proc; p != nil && p.cpu.suspended == nil {
+		p.cpu.suspended = &suspension{h.world.now, detectable}
 	}
 }
 
-// awake lets the clock continue from where it stood.
-func (p *process) awake() {
-	s := p.cpu.asleep
+// resumeClock lets the clock continue from where it stood.
+func (p *process) resumeClock() {
+	s := p.cpu.suspended
 	if s == nil {
 		return
 	}
-	showed := p.now()
-	p.cpu.asleep = nil
-	p.clock.offset -= p.now() - showed
-	if s.told && p.server != nil {
+	stoppedAt := p.now()
+	p.cpu.suspended = nil
+	p.clock.offset -= p.now() - stoppedAt
+	if s.detectable && p.server != nil {
 		p.server.DropLease(p.now())
-		p.carryOut()
+		p.applyEffects()
 	}
 }

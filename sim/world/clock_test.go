@@ -8,7 +8,7 @@ import (
 	"praetor/sim/fault"
 )
 
-func TestAClockShowsADeadlineNoEarlierThanItIs(t *testing.T) {
+func TestClockWorldTimeIsEarliestMatch(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 100_000 {
 		c := clock{

@@ -32,16 +32,16 @@ var ruleDecode = check.NewRule("messages decode", "praetor, wire formats",
 // While a link is cut, messages wait, as they do with TCP. If the link heals in
 // time, they all arrive, late and in order.
 type conn struct {
-	from    *process
-	to      *host
-	state   connState
-	life    int                  // of the process at the other end, when open
-	queue   []server.PeerMessage // messages that wait for the connection, when dialing
-	flight  fifo[frame]          // messages that were sent and have not arrived
-	pumping bool                 // an event that calls pump is on the queue
-	arrives func()               // pump, made once
-	stalled time.Duration        // when the link was found to be cut, or 0
-	retry   time.Duration        // the wait before the next attempt, when stalled
+	from           *process
+	to             *host
+	state          connState
+	peerGeneration int                  // of the process at the other end, when open
+	queue          []server.PeerMessage // messages that wait for the connection, when dialing
+	inFlight       fifo[frame]          // messages that were sent and have not arrived
+	pumpScheduled  bool                 // an event that calls pump is on the queue
+	pumpFunc       func()               // pump, made once
+	stalledAt      time.Duration        // when the link was found to be cut, or 0
+	retry          time.Duration        // the wait before the next attempt, when stalled
 }
 
 type connState uint8
@@ -50,37 +50,37 @@ const (
 	connIdle connState = iota
 	connDialing
 	connOpen
-	connPausing
+	connBackoff
 )
 
 // frame is a message that has been sent.
 type frame struct {
-	at   time.Duration // when it arrives
-	data []byte
-	text string // its text in the trace, if that shows messages
-	sent int    // the number of the event in the record that sent it
-	hurt bool   // it was damaged by the network
+	at        time.Duration // when it arrives
+	data      []byte
+	text      string // its text in the trace, if that shows messages
+	sendEvent int    // the number of the event in the record that sent it
+	corrupt   bool   // it was damaged by the network
 }
 
 // The times of the real driver and of TCP.
 const (
-	dialTimeout  = 2 * time.Second
-	sendTimeout  = 10 * time.Second
-	redialAfter  = 50 * time.Millisecond
-	longestRetry = 2 * time.Second
+	dialTimeout   = 2 * time.Second
+	sendTimeout   = 10 * time.Second
+	redialAfter   = 50 * time.Millisecond
+	maxRetryDelay = 2 * time.Second
 )
 
-// handshake is the size of a packet that opens a connection, in bytes.
-const handshake = 60
+// handshakeSize is the size of a packet that opens a connection, in bytes.
+const handshakeSize = 60
 
-// nobody is a conn's life after a reset: no process has this number.
-const nobody = -1
+// noGeneration is a conn's life after a reset: no process has this number.
+const noGeneration = -1
 
 // sendPeer sends a message to another server.
 func (p *process) sendPeer(m server.PeerMessage) {
 	to := p.host.world.hostAt(m.Addr.Addr())
 	if to == nil {
-		p.later(0, func() { p.undelivered(m) })
+		p.after(0, func() { p.undelivered(m) })
 		return
 	}
 	c := p.connTo(to)
@@ -92,55 +92,55 @@ func (p *process) sendPeer(m server.PeerMessage) {
 		c.queue = append(c.queue, m)
 	case connOpen:
 		c.transmit(m)
-	case connPausing:
-		c.unsent(m)
-		p.later(0, func() { p.undelivered(m) })
+	case connBackoff:
+		c.recordUnsent(m)
+		p.after(0, func() { p.undelivered(m) })
 	}
 }
 
-func (c *conn) world() *world { return c.from.host.world }
-func (c *conn) there() *link  { return c.from.host.link(c.to) }
-func (c *conn) back() *link   { return c.to.link(c.from.host) }
+func (c *conn) world() *world   { return c.from.host.world }
+func (c *conn) outbound() *link { return c.from.host.link(c.to) }
+func (c *conn) inbound() *link  { return c.to.link(c.from.host) }
 
 // dial begins to connect.
 func (c *conn) dial() {
 	c.state = connDialing
 	start := c.world().now
-	c.from.later(c.there().reliableLatency(packetConnect, handshake)+c.back().reliableLatency(packetConnect, handshake), func() {
+	c.from.after(c.outbound().reliableLatency(packetConnect, handshakeSize)+c.inbound().reliableLatency(packetConnect, handshakeSize), func() {
 		switch {
-		case c.there().stops() || c.back().stops():
-			c.from.later(start+dialTimeout-c.world().now, c.refused)
+		case c.outbound().blocks() || c.inbound().blocks():
+			c.from.after(start+dialTimeout-c.world().now, c.failDial)
 		case c.to.proc == nil || c.to.proc.server == nil:
-			c.refused()
+			c.failDial()
 		default:
 			c.open()
 		}
 	})
 }
 
-// refused returns the waiting messages to the server, and pauses before the next
+// failDial returns the waiting messages to the server, and pauses before the next
 // attempt.
-func (c *conn) refused() {
+func (c *conn) failDial() {
 	queue := c.queue
-	c.queue, c.state = nil, connPausing
-	c.from.later(redialAfter, func() { c.state = connIdle })
+	c.queue, c.state = nil, connBackoff
+	c.from.after(redialAfter, func() { c.state = connIdle })
 	for _, m := range queue {
-		c.unsent(m)
+		c.recordUnsent(m)
 		c.from.server.Undelivered(c.from.now(), m)
 	}
-	c.from.handled()
+	c.from.afterEvent()
 }
 
-// unsent records that a message cannot be sent.
-func (c *conn) unsent(m server.PeerMessage) {
+// recordUnsent records that a message cannot be sent.
+func (c *conn) recordUnsent(m server.PeerMessage) {
 	w := c.world()
-	w.drops(w.sends(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerAbout(m.Body) }), "there is no connection")
+	w.recordDrop(w.recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerAbout(m.Body) }), "there is no connection")
 }
 
 // open sends the waiting messages over the new connection.
 func (c *conn) open() {
 	queue := c.queue
-	*c = conn{from: c.from, to: c.to, arrives: c.arrives, state: connOpen, life: c.to.life}
+	*c = conn{from: c.from, to: c.to, pumpFunc: c.pumpFunc, state: connOpen, peerGeneration: c.to.generation}
 	for _, m := range queue {
 		c.transmit(m)
 	}
@@ -149,22 +149,22 @@ func (c *conn) open() {
 // transmit sends a message. It arrives after those that were sent before it.
 func (c *conn) transmit(m server.PeerMessage) {
 	f := frame{data: c.world().encode(m.Body)}
-	f.at = c.world().now + c.there().reliableLatency(packetOf(m.Body), len(f.data))
-	if c.there().strikes(fault.Garble) {
-		f.data, f.hurt = c.there().damage(fault.Garble, f.data), true
+	f.at = c.world().now + c.outbound().reliableLatency(packetKindOf(m.Body), len(f.data))
+	if c.outbound().roll(fault.Garble) {
+		f.data, f.corrupt = c.outbound().flipBit(fault.Garble, f.data), true
 	}
-	if c.world().trace.shows() {
+	if c.world().trace.isVerbose() {
 		f.text = peerText(m.Body)
 	}
-	f.sent = c.world().sends(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerAbout(m.Body) })
-	if n := c.flight.len(); n > 0 {
-		f.at = max(f.at, c.flight.all()[n-1].at)
+	f.sendEvent = c.world().recordSend(c.from.host, c.to, func() (string, story.About) { return peerText(m.Body), peerAbout(m.Body) })
+	if n := c.inFlight.len(); n > 0 {
+		f.at = max(f.at, c.inFlight.all()[n-1].at)
 	}
-	c.flight.push(f)
+	c.inFlight.push(f)
 	c.pumpAt(f.at)
-	if c.there().strikes(fault.Reset) {
+	if c.outbound().roll(fault.Reset) {
 		c.world().ledger.Effect(fault.Reset)
-		c.leaveBehind()
+		c.deliverStragglers()
 		c.reset()
 	}
 }
@@ -172,122 +172,122 @@ func (c *conn) transmit(m server.PeerMessage) {
 // pumpAt makes sure that pump is called at the given time or before. It does so
 // even if the sender crashes, because messages that were sent still arrive.
 func (c *conn) pumpAt(t time.Duration) {
-	if !c.pumping {
-		c.pumping = true
-		c.world().at(t, c.arrives)
+	if !c.pumpScheduled {
+		c.pumpScheduled = true
+		c.world().at(t, c.pumpFunc)
 	}
 }
 
 // pump delivers the messages that have arrived by now.
 func (c *conn) pump() {
-	c.pumping = false
+	c.pumpScheduled = false
 	w := c.world()
-	for c.flight.len() > 0 && c.flight.all()[0].at <= w.now {
-		if c.there().stops() {
+	for c.inFlight.len() > 0 && c.inFlight.all()[0].at <= w.now {
+		if c.outbound().blocks() {
 			c.stall()
 			return
 		}
-		if until, ok := c.there().clogged(); ok {
+		if until, ok := c.outbound().clogged(); ok {
 			c.pumpAt(until)
 			return
 		}
 		p := c.to.proc
-		if p == nil || c.to.life != c.life {
+		if p == nil || c.to.generation != c.peerGeneration {
 			c.reset()
 			return
 		}
-		if p.full() {
+		if p.buffersFull() {
 			c.stall()
 			return
 		}
-		c.hand(p, c.flight.pop())
+		c.deliverOrEnqueue(p, c.inFlight.pop())
 	}
-	c.stalled = 0
-	if c.flight.len() > 0 {
-		c.pumpAt(c.flight.all()[0].at)
+	c.stalledAt = 0
+	if c.inFlight.len() > 0 {
+		c.pumpAt(c.inFlight.all()[0].at)
 	}
 }
 
-// hand delivers a message now, or after the waiting events if the server is busy.
-func (c *conn) hand(p *process, f frame) {
+// deliverOrEnqueue delivers a message now, or after the waiting events if the server is busy.
+func (c *conn) deliverOrEnqueue(p *process, f frame) {
 	if !p.busy() {
 		c.deliver(p, f)
 		return
 	}
-	waiting := f // so that f need not be on the heap
-	p.wait(func() { c.deliver(p, waiting) })
+	queued := f // so that f need not be on the heap
+	p.enqueue(func() { c.deliver(p, queued) })
 }
 
 // stall waits for a cut link and tries again, as TCP's retransmission does.
 func (c *conn) stall() {
 	w := c.world()
-	if c.stalled == 0 {
-		c.stalled, c.retry = w.now, retransmitAfter
-		w.stalls(c.flight.all()[0].sent)
+	if c.stalledAt == 0 {
+		c.stalledAt, c.retry = w.now, retransmitAfter
+		w.recordStall(c.inFlight.all()[0].sendEvent)
 	}
-	if w.now-c.stalled >= sendTimeout || !c.from.alive() {
-		c.lost()
+	if w.now-c.stalledAt >= sendTimeout || !c.from.alive() {
+		c.abort()
 		return
 	}
 	c.pumpAt(w.now + c.retry)
-	c.retry = min(2*c.retry, longestRetry)
+	c.retry = min(2*c.retry, maxRetryDelay)
 }
 
 // reset drops all messages under way. It tells the sender that the connection is
 // gone, if the link back is not cut.
 func (c *conn) reset() {
 	c.drop("the connection is reset")
-	c.life = nobody
-	if c.state == connOpen && !c.back().stops() {
-		c.from.later(c.back().latency(handshake), func() {
-			if c.state == connOpen && c.life == nobody {
-				c.lost()
+	c.peerGeneration = noGeneration
+	if c.state == connOpen && !c.inbound().blocks() {
+		c.from.after(c.inbound().latency(handshakeSize), func() {
+			if c.state == connOpen && c.peerGeneration == noGeneration {
+				c.abort()
 			}
 		})
 	}
 }
 
-// leftUnread is how late the last messages of a closed connection may be.
-const leftUnread = 20 * time.Millisecond
+// maxStragglerDelay is how late the last messages of a closed connection may be.
+const maxStragglerDelay = 20 * time.Millisecond
 
-// leaveBehind delivers the messages under way although the connection ends. The
+// deliverStragglers delivers the messages under way although the connection ends. The
 // receiver reads the rest of a closed connection while the next one is open
 // already, so later messages may overtake earlier ones.
-func (c *conn) leaveBehind() {
+func (c *conn) deliverStragglers() {
 	w, p := c.world(), c.to.proc
-	if p == nil || c.to.life != c.life {
+	if p == nil || c.to.generation != c.peerGeneration {
 		return
 	}
-	late := kernel.Uniform(c.there().rand, 0, leftUnread)
-	for _, f := range c.flight.all() {
-		w.at(f.at+late, func() {
-			if !p.alive() || p.full() || f.hurt || c.there().stops() {
-				w.drops(f.sent, "the connection is reset")
+	delay := kernel.Uniform(c.outbound().rand, 0, maxStragglerDelay)
+	for _, f := range c.inFlight.all() {
+		w.at(f.at+delay, func() {
+			if !p.alive() || p.buffersFull() || f.corrupt || c.outbound().blocks() {
+				w.recordDrop(f.sendEvent, "the connection is reset")
 			} else {
-				c.hand(p, f)
+				c.deliverOrEnqueue(p, f)
 			}
 		})
 	}
-	c.flight = fifo[frame]{}
+	c.inFlight = fifo[frame]{}
 }
 
 // drop loses all messages under way.
-func (c *conn) drop(why string) {
+func (c *conn) drop(reason string) {
 	w := c.world()
-	w.counts.Lost += c.flight.len()
-	for _, f := range c.flight.all() {
-		w.drops(f.sent, why)
+	w.counts.Lost += c.inFlight.len()
+	for _, f := range c.inFlight.all() {
+		w.recordDrop(f.sendEvent, reason)
 	}
-	c.flight = fifo[frame]{}
+	c.inFlight = fifo[frame]{}
 }
 
-// lost ends the connection and tells the sender.
-func (c *conn) lost() {
+// abort ends the connection and tells the sender.
+func (c *conn) abort() {
 	c.drop("the connection is lost")
-	*c = conn{from: c.from, to: c.to, arrives: c.arrives}
+	*c = conn{from: c.from, to: c.to, pumpFunc: c.pumpFunc}
 	if c.from.alive() {
 		c.from.server.PeerLost(c.from.now(), c.to.id)
-		c.from.handled()
+		c.from.afterEvent()
 	}
 }
 
@@ -296,14 +296,14 @@ func (c *conn) lost() {
 func (c *conn) deliver(p *process, f frame) {
 	w, from, to := c.world(), c.from, c.to
 	w.counts.Messages++
-	w.receives(f.sent, from.host, to)
+	w.recordReceive(f.sendEvent, from.host, to)
 	w.trace.message(w.now, from.host, to, f.data, func() string { return f.text })
 	body, err := server.DecodePeer(f.data)
 	switch {
-	case f.hurt && err == nil:
-		w.Fail(ruleDamaged, []string{from.host.name, to.name}, "message %x was taken in", f.data)
+	case f.corrupt && err == nil:
+		w.Fail(ruleCorruptRejected, []string{from.host.name, to.name}, "message %x was taken in", f.data)
 		return
-	case f.hurt:
+	case f.corrupt:
 		w.ledger.Effect(fault.Garble)
 		c.reset()
 		return
@@ -318,7 +318,7 @@ func (c *conn) deliver(p *process, f frame) {
 	}
 	w.check.Received(p, from.host, body)
 	p.server.ReceivePeer(p.now(), from.host.id, body)
-	p.handled()
+	p.afterEvent()
 }
 
 // encode returns the bytes of a message between servers.

@@ -43,32 +43,32 @@ func lineAbout(text string) story.About {
 
 // packetAbout describes a gossip packet. Its label is its first statement.
 func (w *world) packetAbout(data []byte) (string, story.About) {
-	var said []string
+	var messages []string
 	if w.detailed() {
 		for s := range swim.Inspect(data) {
 			if s.Kind == "ping" || len(s.Name) == 0 {
-				said = append(said, s.Kind)
+				messages = append(messages, s.Kind)
 			} else {
-				said = append(said, s.Kind+" "+string(s.Name))
+				messages = append(messages, s.Kind+" "+string(s.Name))
 			}
 		}
 	}
-	if len(said) == 0 {
+	if len(messages) == 0 {
 		return packetText(data), story.About{Topic: "gossip"}
 	}
-	return strings.Join(said, ", "), story.About{Topic: "gossip", Label: said[0]}
+	return strings.Join(messages, ", "), story.About{Topic: "gossip", Label: messages[0]}
 }
 
 // recordRequest records that a request arrives at a host, and returns the function
 // that records the answer.
-func (w *world) recordRequest(at *host, what string) func(answer string, failed bool) {
-	what += " via " + at.name
-	w.record.begin(w, story.Event{Host: at.num, Peer: story.World, Kind: story.Ask, Text: what})
-	asked := w.record.current
-	return func(answer string, failed bool) {
+func (w *world) recordRequest(target *host, text string) func(result string, failed bool) {
+	text += " via " + target.name
+	w.record.begin(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Ask, Text: text})
+	requestID := w.record.current
+	return func(result string, failed bool) {
 		w.record.add(w, story.Event{
-			Host: at.num, Peer: story.World, Kind: story.Answer, Text: what + ": " + answer,
-			About: story.About{Asked: asked, Failed: failed, Label: answer},
+			Host: target.num, Peer: story.World, Kind: story.Answer, Text: text + ": " + result,
+			About: story.About{Asked: requestID, Failed: failed, Label: result},
 		})
 	}
 }
@@ -79,11 +79,11 @@ func (w *world) recordLock(via *host, o *workload.LockOp, done func(*workload.Lo
 	if !w.detailed() {
 		return done
 	}
-	what, _, _ := strings.Cut(o.String(), " via ")
-	what, _, _ = strings.Cut(what, ",")
-	answered := w.recordRequest(via, what)
+	text, _, _ := strings.Cut(o.String(), " via ")
+	text, _, _ = strings.Cut(text, ",")
+	recordResponse := w.recordRequest(via, text)
 	return func(o *workload.LockOp) {
-		answered(o.Outcome.String(), o.Outcome != history.Acked)
+		recordResponse(o.Outcome.String(), o.Outcome != history.Acked)
 		done(o)
 	}
 }
@@ -93,9 +93,9 @@ func (w *world) recordLookup(via *host, service string, done func(check.Answer))
 	if !w.detailed() {
 		return done
 	}
-	answered := w.recordRequest(via, "look up "+service)
+	recordResponse := w.recordRequest(via, "look up "+service)
 	return func(a check.Answer) {
-		answered(a.String(), a.Err != nil || len(a.Places) == 0)
+		recordResponse(a.String(), a.Err != nil || len(a.Places) == 0)
 		done(a)
 	}
 }

@@ -34,25 +34,25 @@ func TestSameSeedSameTrace(t *testing.T) {
 	}
 }
 
-// TestTheHashSeesWhatTheTraceDoesNotShow: another seed is another run, and
+// TestHashDependsOnSeedButNotOnOutput: another seed is another run, and
 // whether anybody looks makes no difference.
-func TestTheHashSeesWhatTheTraceDoesNotShow(t *testing.T) {
+func TestHashDependsOnSeedButNotOnOutput(t *testing.T) {
 	s, err := scenario.Load("first-light")
 	if err != nil {
 		t.Fatal(err)
 	}
-	play := func(o Options) string {
+	hashOf := func(o Options) string {
 		r, err := Play(s, o)
 		if err != nil || r.Failure != nil {
 			t.Fatal(err, r.Failure)
 		}
 		return r.Hash
 	}
-	quiet := play(Options{Seed: 1})
-	if v := play(Options{Seed: 1, Out: &bytes.Buffer{}, Verbose: true}); v != quiet {
-		t.Errorf("hash %s with a verbose trace, %s without", v, quiet)
+	base := hashOf(Options{Seed: 1})
+	if v := hashOf(Options{Seed: 1, Out: &bytes.Buffer{}, Verbose: true}); v != base {
+		t.Errorf("hash %s with a verbose trace, %s without", v, base)
 	}
-	if other := play(Options{Seed: 2}); other == quiet {
-		t.Errorf("seeds 1 and 2 have the same hash %s", quiet)
+	if other := hashOf(Options{Seed: 2}); other == base {
+		t.Errorf("seeds 1 and 2 have the same hash %s", base)
 	}
 }

@@ -34,13 +34,13 @@ type storage struct {
 
 // openStorage recovers the log and the newest snapshot from the disk.
 func openStorage(p *process) (*storage, raft.Stored, *state.View, error) {
-	defer p.host.faults.enter(opening)()
+	defer p.host.faults.enter(stageOpen)()
 	w, stored, err := wal.Open(p.host.disk, wal.Options{SegmentSize: segmentSize})
 	if err != nil {
 		return nil, raft.Stored{}, nil, fmt.Errorf("open the log: %w", err)
 	}
 	for _, r := range w.Repairs() {
-		p.host.world.say(p.host.name, "disk: %s", r)
+		p.host.world.logf(p.host.name, "disk: %s", r)
 	}
 	view, err := loadSnapshot(w)
 	s := &storage{proc: p, wal: w}
@@ -64,7 +64,7 @@ func loadSnapshot(w *wal.WAL) (*state.View, error) {
 // Enqueue adds jobs. A power failure can be aimed at those that have a stage.
 func (s *storage) Enqueue(jobs ...diskqueue.Job) {
 	for _, j := range jobs {
-		if do, at := j.Do, point(j.Stage); at != "" {
+		if do, at := j.Do, diskStage(j.Stage); at != "" {
 			j.Do = func() error {
 				defer s.proc.host.faults.enter(at)()
 				return do()
@@ -74,9 +74,9 @@ func (s *storage) Enqueue(jobs ...diskqueue.Job) {
 	}
 }
 
-// next does the queued jobs and begins to sync their writes, unless a sync is
+// runJobs does the queued jobs and begins to sync their writes, unless a sync is
 // under way.
-func (s *storage) next() {
+func (s *storage) runJobs() {
 	for !s.busy && len(s.jobs) > 0 {
 		jobs := s.jobs
 		s.jobs, s.spare = s.spare, nil
@@ -87,7 +87,7 @@ func (s *storage) next() {
 			s.fail(err)
 		} else if batch.Last > 0 {
 			s.busy = true
-			s.proc.later(s.proc.host.storage.latency()+s.stalled(), func() { s.sync(batch) })
+			s.proc.after(s.proc.host.storage.latency()+s.takeStallTime(), func() { s.sync(batch) })
 		}
 	}
 }
@@ -96,19 +96,19 @@ func (s *storage) next() {
 func (s *storage) sync(batch diskqueue.Batch) {
 	w := s.proc.host.world
 	w.counts.Syncs++
-	w.syncs(s.proc.host)
+	w.recordSync(s.proc.host)
 	if err := s.wal.Sync(); err != nil {
 		s.fail(err)
 		return
 	}
 	s.busy = false
-	s.next()
+	s.runJobs()
 	w.check.Persisted(s.proc, batch.Last)
 	if batch.Installs {
-		s.proc.host.rehearse(2, "it had confirmed the leader's snapshot")
+		s.proc.host.checkRecovery(2, "it had confirmed the leader's snapshot")
 	}
 	s.proc.server.Persisted(s.proc.now(), batch.Last)
-	s.proc.handled()
+	s.proc.afterEvent()
 }
 
 // fail stops the server. After a failed operation it cannot know what is on the
@@ -117,9 +117,9 @@ func (s *storage) fail(err error) {
 	s.busy = true // for good
 	h := s.proc.host
 	if errors.Is(err, wal.ErrOrder) {
-		h.world.Fail(ruleGivesUp, []string{h.name}, "%v", err) // no fault of the disk explains this
+		h.world.Fail(ruleNoFatalError, []string{h.name}, "%v", err) // no fault of the disk explains this
 	}
-	if h.dead() {
+	if h.powerLost() {
 		s.proc.host.world.after(0, func() {
 			if s.proc.alive() {
 				h.crash()
@@ -127,21 +127,21 @@ func (s *storage) fail(err error) {
 		})
 		return
 	}
-	s.proc.later(0, func() { h.kill(err.Error()) })
+	s.proc.after(0, func() { h.kill(err.Error()) })
 }
 
-// stalled returns the extra time that the operations since the last call took.
-func (s *storage) stalled() time.Duration {
+// takeStallTime returns the extra time that the operations since the last call took.
+func (s *storage) takeStallTime() time.Duration {
 	d := s.proc.host.disk.Stats().Delay
-	by := d - s.delay
+	extra := d - s.delay
 	s.delay = d
-	return max(by, 0)
+	return max(extra, 0)
 }
 
 // latency draws how long a sync takes.
 func (p *storageProfile) latency() time.Duration {
 	d := kernel.Uniform(p.rand, p.sync, p.jitter)
-	if d > goodSync+goodJitter {
+	if d > healthySync+healthyJitter {
 		p.slow.effect()
 	}
 	return d
@@ -149,62 +149,62 @@ func (p *storageProfile) latency() time.Duration {
 
 // diskFaults are the faults that are configured for the disk of a host.
 type diskFaults struct {
-	rates   [fault.LastDiskRate + 1]fault.PPM // probability of each fault, for each operation that it applies to
-	sync    *injection                        // the step that makes the next sync fail, or nil
-	dooms   map[point]*doom                   // power failures that wait for their point
-	at      point                             // what the server is doing with its disk
-	dead    bool                              // power has failed, but the process has not ended yet
-	rotten  *injection                        // the step that flipped a bit, or nil
-	leaves  disk.Leaves                       // what a crash leaves of unsynced writes
-	spoils  *injection                        // the step that set leaves, or nil
-	streams faultStreams
+	rates       [fault.LastDiskRate + 1]fault.PPM // probability of each fault, for each operation that it applies to
+	sync        *injection                        // the step that makes the next sync fail, or nil
+	crashPoints map[diskStage]*crashPoint         // power failures that wait for their point
+	stage       diskStage                         // what the server is doing with its disk
+	powerLost   bool                              // power has failed, but the process has not ended yet
+	bitRot      *injection                        // the step that flipped a bit, or nil
+	leaves      disk.Leaves                       // what a crash leaves of unsynced writes
+	leavesCause *injection                        // the step that set leaves, or nil
+	streams     faultStreams
 }
 
-// point is an operation of the server during which a crash is especially
+// diskStage is an operation of the server during which a crash is especially
 // dangerous.
-type point string
+type diskStage string
 
 const (
-	opening    point = "open"
-	saving           = point(diskqueue.Save)
-	installing       = point(diskqueue.Install)
-	compacting       = point(diskqueue.Compact)
+	stageOpen    diskStage = "open"
+	stageSave              = diskStage(diskqueue.Save)
+	stageInstall           = diskStage(diskqueue.Install)
+	stageCompact           = diskStage(diskqueue.Compact)
 )
 
 // enter marks the disk as being at a point, until leave is called.
-func (f *diskFaults) enter(at point) (leave func()) {
-	f.at = at
-	return func() { f.at = "" }
+func (f *diskFaults) enter(stage diskStage) (leave func()) {
+	f.stage = stage
+	return func() { f.stage = "" }
 }
 
-// doom is a power failure that waits for its point. From then on every
+// crashPoint is a power failure that waits for its point. From then on every
 // operation on the disk fails: that is all that the server can notice before it
 // ends.
-type doom struct {
-	cause  *injection
-	spared int // number of operations at the point that still succeed
+type crashPoint struct {
+	cause   *injection
+	opsLeft int // number of operations at the point that still succeed
 }
 
-// longestStall is the longest extra time of a slow operation.
-const longestStall = 100 * time.Millisecond
+// maxStall is the longest extra time of a slow operation.
+const maxStall = 100 * time.Millisecond
 
-// kindOn maps each rate to the fault of the simulated disk.
-var kindOn = map[fault.Kind]disk.FaultKind{
+// diskFaultKinds maps each rate to the fault of the simulated disk.
+var diskFaultKinds = map[fault.Kind]disk.FaultKind{
 	fault.EIO: disk.EIO, fault.Full: disk.Full, fault.SyncRate: disk.FailedSync, fault.Stall: disk.Slow,
 }
 
-// strike decides which fault, if any, an operation on the host's disk meets.
+// pickDiskFault decides which fault, if any, an operation on the host's disk meets.
 // The disk calls it before each operation.
-func (h *host) strike(op disk.Op) disk.Fault {
+func (h *host) pickDiskFault(op disk.Op) disk.Fault {
 	f := &h.faults
 	switch op.Kind {
 	case disk.OpSyncDir, disk.OpRename, disk.OpRemove:
-		h.rehearse(16, op)
+		h.checkRecovery(16, op)
 	case disk.OpSync:
-		h.rehearse(512, op)
+		h.checkRecovery(512, op)
 	}
 	isSync := disk.FailedSync.AppliesTo(op.Kind)
-	if f.fails() {
+	if f.powerFails() {
 		if isSync {
 			return disk.Fault{Kind: disk.FailedSync}
 		}
@@ -217,22 +217,22 @@ func (h *host) strike(op disk.Op) disk.Fault {
 		return disk.Fault{Kind: disk.FailedSync}
 	}
 	for k := fault.FirstDiskRate; k <= fault.LastDiskRate; k++ {
-		if kindOn[k].AppliesTo(op.Kind) && f.streams.strikes(h.world, k, f.rates[k]) {
+		if diskFaultKinds[k].AppliesTo(op.Kind) && f.streams.roll(h.world, k, f.rates[k]) {
 			h.world.ledger.Effect(k)
-			return disk.Fault{Kind: kindOn[k], Delay: kernel.Uniform(f.streams.of(h.world, k), 0, longestStall)}
+			return disk.Fault{Kind: diskFaultKinds[k], Delay: kernel.Uniform(f.streams.stream(h.world, k), 0, maxStall)}
 		}
 	}
 	return disk.Fault{}
 }
 
-// rehearse asks, in a strict run and in one case of so many, what would happen if the power failed at this
+// checkRecovery asks, in a strict run and in one case of so many, what would happen if the power failed at this
 // moment: it opens the log on a copy of the disk. Real crashes are too rare to hit each
 // of the short moments at which files are made, renamed and removed.
-func (h *host) rehearse(oneIn int, moment any) {
-	if !h.world.check.IsStrict() || h.proc == nil || h.faults.rotten != nil || h.rehearsals.IntN(oneIn) > 0 {
+func (h *host) checkRecovery(oneIn int, moment any) {
+	if !h.world.check.IsStrict() || h.proc == nil || h.faults.bitRot != nil || h.recoveryRand.IntN(oneIn) > 0 {
 		return
 	}
-	log, stored, err := wal.Open(h.disk.Crashed(h.rehearsals), wal.Options{SegmentSize: segmentSize})
+	log, stored, err := wal.Open(h.disk.Crashed(h.recoveryRand), wal.Options{SegmentSize: segmentSize})
 	if err == nil {
 		_, err = loadSnapshot(log)
 	}
@@ -240,100 +240,100 @@ func (h *host) rehearse(oneIn int, moment any) {
 	case err != nil:
 		h.world.Fail(ruleStarts, []string{h.name}, "had the power failed now (%v): %v", moment, err)
 	case !h.world.check.MayStart(h, stored):
-		h.world.Fail(check.RuleSynced, []string{h.name}, "had the power failed now (%v), it might find only that %s", moment, describe(stored))
+		h.world.Fail(check.RuleSynced, []string{h.name}, "had the power failed now (%v), it might find only that %s", moment, describeStored(stored))
 	}
 }
 
-// fails reports whether power has failed, or fails before this operation.
-func (f *diskFaults) fails() bool {
-	d := f.dooms[f.at]
-	if d == nil || f.dead {
-		return f.dead
+// powerFails reports whether power has failed, or fails before this operation.
+func (f *diskFaults) powerFails() bool {
+	d := f.crashPoints[f.stage]
+	if d == nil || f.powerLost {
+		return f.powerLost
 	}
-	if d.spared > 0 {
-		d.spared--
+	if d.opsLeft > 0 {
+		d.opsLeft--
 		return false
 	}
 	d.cause.fire()
 	d.cause.effect()
-	delete(f.dooms, f.at)
-	f.dead = true
+	delete(f.crashPoints, f.stage)
+	f.powerLost = true
 	return true
 }
 
-// dead reports whether power has failed while the process has not ended yet.
-func (h *host) dead() bool { return h.faults.dead }
+// powerLost reports whether power has failed while the process has not ended yet.
+func (h *host) powerLost() bool { return h.faults.powerLost }
 
 // loseUnsynced removes unsynced writes from the disk, as a power failure does.
 func (h *host) loseUnsynced() {
-	h.faults.dead = false
+	h.faults.powerLost = false
 	before := h.disk.Stats()
-	h.disk.CrashLeaving(h.faults.leaves, kernel.Stream(h.world.seed, fmt.Sprintf("crash %s %d", h.name, h.life)))
+	h.disk.CrashLeaving(h.faults.leaves, kernel.Stream(h.world.seed, fmt.Sprintf("crash %s %d", h.name, h.generation)))
 	after := h.disk.Stats()
 	for k, n := range map[fault.Kind]int{ // in any order: the counts do not depend on each other
 		fault.UnsyncedLost: after.Lost - before.Lost,
 		fault.UnsyncedTorn: after.Torn - before.Torn,
 		fault.UnsyncedKept: after.Kept - before.Kept,
 	} {
-		switch told := h.faults.spoils; {
-		case n > 0 && told != nil && told.kind == k:
-			told.fire()
-			told.effect()
+		switch cause := h.faults.leavesCause; {
+		case n > 0 && cause != nil && cause.kind == k:
+			cause.fire()
+			cause.effect()
 		case n > 0:
 			h.world.injectIf(true, k).effect()
 		}
 	}
 }
 
-// crashWords are the values of "disk HOSTS crash=".
-var crashWords = map[string]struct {
+// crashModes are the values of "disk HOSTS crash=".
+var crashModes = map[string]struct {
 	leaves disk.Leaves
 	kind   fault.Kind
 }{
 	"lost": {disk.Nothing, fault.UnsyncedLost}, "torn": {disk.Parts, fault.UnsyncedTorn}, "kept": {disk.Everything, fault.UnsyncedKept},
 }
 
-// leaveUnsynced sets what a crash leaves of unsynced writes. With "any", that
+// setCrashMode sets what a crash leaves of unsynced writes. With "any", that
 // is drawn for each write.
-func (h *host) leaveUnsynced(p *player, word string) error {
+func (h *host) setCrashMode(p *runner, mode string) error {
 	f := &h.faults
-	if word == "any" {
-		f.leaves, f.spoils = disk.Anything, nil
+	if mode == "any" {
+		f.leaves, f.leavesCause = disk.Anything, nil
 		return nil
 	}
-	c, ok := crashWords[word]
+	c, ok := crashModes[mode]
 	if !ok {
-		return fmt.Errorf("crash=%s: it is lost, torn, kept or any", word)
+		return fmt.Errorf("crash=%s: it is lost, torn, kept or any", mode)
 	}
-	f.leaves, f.spoils = c.leaves, p.inject(c.kind)
+	f.leaves, f.leavesCause = c.leaves, p.inject(c.kind)
 	return nil
 }
 
-// mayRefuse reports whether a server may refuse to start: a bit on its disk was
+// isExpectedCorruption reports whether a server may refuse to start: a bit on its disk was
 // flipped, and the log has found the damage.
-func (h *host) mayRefuse(err error) bool {
-	var damage *wal.CorruptError
-	return h.faults.rotten != nil && errors.As(err, &damage)
+func (h *host) isExpectedCorruption(err error) bool {
+	var corrupt *wal.CorruptError
+	return h.faults.bitRot != nil && errors.As(err, &corrupt)
 }
 
-// rot flips a bit on the disk of a server that is down. flip chooses the bit.
-func (h *host) rot(d *injection, flip func(*disk.Disk, *rand.Rand) string) {
+// corruptDisk flips a bit on the disk of a server that is down. flip chooses the bit.
+func (h *host) corruptDisk(d *injection, flip func(*disk.Disk, *rand.Rand) string) {
 	if h.proc != nil {
 		return
 	}
-	if name := flip(h.disk, h.faults.streams.of(h.world, fault.Rot)); name != "" {
+	if name := flip(h.disk, h.faults.streams.stream(h.world, fault.Rot)); name != "" {
 		d.fire()
-		h.faults.rotten = d
-		h.world.say(h.name, "disk: %s is not as it was written", name)
+		h.faults.bitRot = d
+		h.world.logf(h.name, "disk: %s is not as it was written", name)
 	}
 }
 
-// doomed plans a power failure at a point, after a random number of operations.
-func (h *host) doomed(at point, d *injection) {
-	n := map[point]int{opening: 12, saving: 8, installing: 8, compacting: 4}[at]
-	r := h.faults.streams.of(h.world, d.kind)
-	if h.faults.dooms == nil {
-		h.faults.dooms = map[point]*doom{}
+// addCrashPoint plans a power failure at a point, after a random number of operations.
+func (h *host) addCrashPoint(stage diskStage, d *injection) {
+	n := map[diskStage]int{stageOpen: 12, stageSave: 8, stageInstall: 8, stageCompact: 4}[stage]
+	r := h.faults.streams.stream(h.world, d.kind)
+	if h.faults.crashPoints == nil {
+		h.faults.crashPoints = map[diskStage]*crashPoint{}
 	}
-	h.faults.dooms[at] = &doom{cause: d, spared: r.IntN(n)}
+	h.faults.crashPoints[stage] = &crashPoint{cause: d, opsLeft: r.IntN(n)}
 }

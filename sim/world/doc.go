@@ -35,7 +35,7 @@
 //
 //	request.go        requests from a client agent to a server
 //	wan.go            how the servers of several datacenters know each other
-//	travel.go         requests from one datacenter to another
+//	wan_forward.go         requests from one datacenter to another
 //
 //	workloads.go      the interface to the simulated users (sim/internal/workload)
 //	tokens.go         how agents resolve and cache ACL tokens

@@ -40,7 +40,7 @@ func (c *edgeCore) StreamReply(_ time.Duration, id swim.StreamID, b []byte, err 
 }
 
 // The simulated network keeps the promises of a real one.
-func TestTheNetworkIsAnEdge(t *testing.T) {
+func TestNetworkConformance(t *testing.T) {
 	nettest.Test(t, func(*testing.T) nettest.Network {
 		w := newWorld(1, "", io.Discard, false)
 		return nettest.Network{
@@ -56,7 +56,7 @@ func TestTheNetworkIsAnEdge(t *testing.T) {
 					Addr: h.gossip,
 					Do: func(ps []swim.Packet, ss []swim.Stream) {
 						c.out.Packets, c.out.Streams = append(c.out.Packets, ps...), append(c.out.Streams, ss...)
-						h.proc.carryOut()
+						h.proc.applyEffects()
 					},
 					Close: func() { h.kill("the test closes it") },
 				}

@@ -10,39 +10,39 @@ import (
 	"praetor/sim/scenario"
 )
 
-var ruleExpected = check.NewRule("what the scenario expects", "the scenario",
+var ruleExpectations = check.NewRule("what the scenario expects", "the scenario",
 	"The scenario says what must come of it.")
 
-// expectWithin is how long an expectation has to come true if the step does not
+// defaultExpectTimeout is how long an expectation has to come true if the step does not
 // say. An election takes less.
-const expectWithin = 10 * time.Second
+const defaultExpectTimeout = 10 * time.Second
 
 // condition is something that is expected of each of some hosts.
 type condition struct {
-	who  func() []*host     // those whose word counts, unless the step names them
-	ok   func(*host) bool   // a host says what is expected
-	says func(*host) string // what it says, for who wants to know why it failed
+	hosts  func() []*host     // those whose word counts, unless the step names them
+	ok     func(*host) bool   // a host says what is expected
+	report func(*host) string // what it says, for who wants to know why it failed
 
-	// together judges instead of who and ok where the step has no "on"; or nil.
-	together func() bool
+	// clusterOK judges instead of who and ok where the step has no "on"; or nil.
+	clusterOK func() bool
 }
 
 // expect waits until a condition holds. With "for", it must hold all the time.
-func (p *player) expect(st scenario.Step) error {
+func (p *runner) expect(st scenario.Step) error {
 	c, err := p.condition(st.Args)
 	if err != nil {
 		return err
 	}
-	holds, err := p.heldBy(c, st.Named["on"])
+	holds, err := p.predicateFor(c, st.Named["on"])
 	if err != nil {
 		return err
 	}
-	within, err := st.Duration("within", expectWithin)
+	within, err := st.Duration("within", defaultExpectTimeout)
 	if err != nil {
 		return err
 	}
-	if hold, err := st.Duration("for", 0); hold > 0 || err != nil {
-		p.insist(st, hold, c, holds)
+	if duration, err := st.Duration("for", 0); duration > 0 || err != nil {
+		p.expectFor(st, duration, c, holds)
 		return err
 	}
 	start := p.now
@@ -51,20 +51,20 @@ func (p *player) expect(st scenario.Step) error {
 		if st.Named["within"] == "" {
 			waited = fmt.Sprintf(" within %v", within)
 		}
-		p.Fail(ruleExpected, nil, "line %d: %q is not so%s: %s", st.Line, st.Text, waited, p.testimony(c))
+		p.Fail(ruleExpectations, nil, "line %d: %q is not so%s: %s", st.Line, st.Text, waited, p.describeHosts(c))
 		return nil
 	}
 	if l := p.leader(); l != nil && st.Args[0] == "leader" {
-		p.led = l
+		p.lastLeader = l
 	}
 	p.trace.line(p.now, "--", "%s: after %v", strings.Join(append([]string{"expect"}, st.Args...), " "), (p.now - start).Round(time.Millisecond))
 	return nil
 }
 
-// insist checks that a condition holds for the time d.
-func (p *player) insist(st scenario.Step, d time.Duration, c condition, holds func() bool) {
+// expectFor checks that a condition holds for the time d.
+func (p *runner) expectFor(st scenario.Step, d time.Duration, c condition, holds func() bool) {
 	if p.runUntil(p.now+d, func() bool { return !holds() }) {
-		p.Fail(ruleExpected, nil, "line %d: %q was so no longer: %s", st.Line, st.Text, p.testimony(c))
+		p.Fail(ruleExpectations, nil, "line %d: %q was so no longer: %s", st.Line, st.Text, p.describeHosts(c))
 		return
 	}
 	if p.failed == nil {
@@ -72,52 +72,52 @@ func (p *player) insist(st scenario.Step, d time.Duration, c condition, holds fu
 	}
 }
 
-// heldBy returns the function that says whether a condition holds for those that a
+// predicateFor returns the function that says whether a condition holds for those that a
 // step names with "on": all of some hosts, or a majority of the group's servers.
-func (p *player) heldBy(c condition, on string) (func() bool, error) {
-	not := func(h *host) bool { return !c.ok(h) }
+func (p *runner) predicateFor(c condition, on string) (func() bool, error) {
+	fails := func(h *host) bool { return !c.ok(h) }
 	switch on {
 	case "":
-		if c.together != nil {
-			return c.together, nil
+		if c.clusterOK != nil {
+			return c.clusterOK, nil
 		}
 		return func() bool {
-			hs := c.who()
-			return len(hs) > 0 && !slices.ContainsFunc(hs, not)
+			hs := c.hosts()
+			return len(hs) > 0 && !slices.ContainsFunc(hs, fails)
 		}, nil
 	case "majority":
 		return func() bool {
 			all := slices.DeleteFunc(p.members(), func(h *host) bool { return h.spec.client })
-			return len(slices.DeleteFunc(p.liveIn(p.group), not)) > len(all)/2
+			return len(slices.DeleteFunc(p.runningServersIn(p.group), fails)) > len(all)/2
 		}, nil
 	}
 	hs, err := p.hostsOf(on)
-	silent := func(h *host) bool { return h.proc == nil || h.spec.client && !slices.Contains(c.who(), h) }
+	unavailable := func(h *host) bool { return h.proc == nil || h.spec.client && !slices.Contains(c.hosts(), h) }
 	return func() bool {
-		return len(hs) > 0 && !slices.ContainsFunc(hs, func(h *host) bool { return silent(h) || not(h) })
+		return len(hs) > 0 && !slices.ContainsFunc(hs, func(h *host) bool { return unavailable(h) || fails(h) })
 	}, err
 }
 
-// testimony tells what each host says of a condition, those together that say the
+// describeHosts tells what each host says of a condition, those together that say the
 // same: "n1 (cut off): s1; n2, n3: free".
-func (p *player) testimony(c condition) string {
-	var said, parts []string
-	by := map[string][]string{}
-	for _, h := range p.upIn(p.group) {
-		if h.proc.server == nil && !slices.Contains(c.who(), h) {
+func (p *runner) describeHosts(c condition) string {
+	var reports, parts []string
+	hostsByReport := map[string][]string{}
+	for _, h := range p.runningAgentsIn(p.group) {
+		if h.proc.server == nil && !slices.Contains(c.hosts(), h) {
 			continue
 		}
-		name, says := h.name, c.says(h)
-		if p.cutOff(h) {
+		name, report := h.name, c.report(h)
+		if p.isIsolated(h) {
 			name += " (cut off)"
 		}
-		if by[says] == nil {
-			said = append(said, says)
+		if hostsByReport[report] == nil {
+			reports = append(reports, report)
 		}
-		by[says] = append(by[says], name)
+		hostsByReport[report] = append(hostsByReport[report], name)
 	}
-	for _, says := range said {
-		parts = append(parts, fmt.Sprintf("%s: %s", strings.Join(by[says], ", "), says))
+	for _, report := range reports {
+		parts = append(parts, fmt.Sprintf("%s: %s", strings.Join(hostsByReport[report], ", "), report))
 	}
 	if len(parts) == 0 {
 		return "nobody runs who could say so"
@@ -125,8 +125,8 @@ func (p *player) testimony(c condition) string {
 	return strings.Join(parts, "; ")
 }
 
-// cutOff reports whether a host reaches no other one.
-func (p *player) cutOff(h *host) bool {
+// isIsolated reports whether a host reaches no other one.
+func (p *runner) isIsolated(h *host) bool {
 	others := slices.DeleteFunc(p.members(), func(o *host) bool { return o == h })
 	return len(others) > 0 && !slices.ContainsFunc(others, func(o *host) bool { return h.link(o).cut == nil })
 }

@@ -16,9 +16,9 @@ var ruleFaults = check.NewRule("faults fire as configured", "praetor, the ledger
 // when it finds its target, and as effective when it first changes something.
 // That may be much later: a cut link stops nothing until something is sent.
 type injection struct {
-	world        *world
-	kind         fault.Kind
-	fired, shown bool
+	world            *world
+	kind             fault.Kind
+	fired, effective bool
 }
 
 // inject records in the ledger that a step asks for a fault.
@@ -32,7 +32,7 @@ func (d *injection) fire() {
 	if d == nil {
 		return
 	}
-	d.world.disturbed = d.world.now
+	d.world.disturbedAt = d.world.now
 	if !d.fired {
 		d.fired = true
 		d.world.ledger.Fire(d.kind)
@@ -44,9 +44,9 @@ func (d *injection) effect() {
 	if d == nil {
 		return
 	}
-	d.world.disturbed = d.world.now
-	if !d.shown {
-		d.shown = true
+	d.world.disturbedAt = d.world.now
+	if !d.effective {
+		d.effective = true
 		d.world.ledger.Effect(d.kind)
 	}
 }
@@ -59,8 +59,8 @@ type faultStreams struct {
 	streams *[fault.Kinds]*rand.Rand
 }
 
-// of returns the random stream for a kind of fault.
-func (d *faultStreams) of(w *world, f fault.Kind) *rand.Rand {
+// stream returns the random stream for a kind of fault.
+func (d *faultStreams) stream(w *world, f fault.Kind) *rand.Rand {
 	if d.streams == nil {
 		d.streams = new([fault.Kinds]*rand.Rand)
 	}
@@ -70,22 +70,22 @@ func (d *faultStreams) of(w *world, f fault.Kind) *rand.Rand {
 	return d.streams[f]
 }
 
-// strikes draws whether a fault strikes now, with probability p, and counts the
+// roll draws whether a fault strikes now, with probability p, and counts the
 // draw in the ledger.
-func (d *faultStreams) strikes(w *world, f fault.Kind, p fault.PPM) bool {
+func (d *faultStreams) roll(w *world, f fault.Kind, p fault.PPM) bool {
 	if p == 0 {
 		return false
 	}
-	struck := fault.Chance(d.of(w, f), p)
-	w.ledger.Chance(f, p, struck)
-	return struck
+	fired := fault.Chance(d.stream(w, f), p)
+	w.ledger.Chance(f, p, fired)
+	return fired
 }
 
 // audit compares, at the end of a run, the faults that struck with those that
 // were configured. In a scenario that comes with the program, every fault must
 // have struck and every trigger must have fired.
-func (p *player) audit() {
-	for _, h := range p.live() {
+func (p *runner) audit() {
+	for _, h := range p.runningServers() {
 		h.proc.checkDrift()
 	}
 	if err := p.ledger.Verdict(); err != nil {
@@ -97,7 +97,7 @@ func (p *player) audit() {
 	if kinds := p.ledger.Idle(); len(kinds) > 0 {
 		p.Fail(ruleFaults, nil, "asked for and never done: %s", strings.Join(kinds, ", "))
 	}
-	if n := p.waiting(); n > 0 {
+	if n := p.pendingTriggers(); n > 0 {
 		p.Fail(ruleFaults, nil, "%d traps were never sprung", n)
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"praetor/sim/scenario"
 )
 
-// shows is, for each kind of fault, a story in which it must change something,
+// faultScenarios is, for each kind of fault, a story in which it must change something,
 // and after which all is well again.
-var shows = map[fault.Kind]string{
+var faultScenarios = map[fault.Kind]string{
 	fault.Loss:      "network loss=10%\nwait 10s\nnetwork loss=0%\n",
 	fault.Burst:     "network burst=2%\nwait 20s\nnetwork burst=0%\n",
 	fault.Duplicate: "network duplicate=10%\nwait 10s\n",
@@ -78,9 +78,9 @@ var shows = map[fault.Kind]string{
 	fault.Demote:   "server n4 joins n1\nwait 20s\ndemote n4\nwait 150s\n",
 	fault.Transfer: "transfer n3\nwait 2s\n",
 
-	fault.Dark:     two + "dark dc2\nwait 5s\nheal\n",
-	fault.Apart:    two + "cut dc1 dc2\nwait 5s\nheal\n",
-	fault.Firewall: two + "firewall dc1 dc2 drops=gossip\nwait 5s\nfirewall dc1 dc2 drops=nothing\n",
+	fault.Dark:     twoDatacenters + "dark dc2\nwait 5s\nheal\n",
+	fault.Apart:    twoDatacenters + "cut dc1 dc2\nwait 5s\nheal\n",
+	fault.Firewall: twoDatacenters + "firewall dc1 dc2 drops=gossip\nwait 5s\nfirewall dc1 dc2 drops=nothing\n",
 
 	fault.GiveUp:      "clients 20 think=10ms\nisolate leader\nwait 5s\nheal\n",
 	fault.Retry:       "clients 20 think=10ms\nisolate leader\nwait 5s\nheal\n",
@@ -88,22 +88,22 @@ var shows = map[fault.Kind]string{
 	fault.ClientCrash: "clients 20 think=10ms\nwait 5s\n",
 }
 
-// two is how a story begins that has a cluster in each of two datacenters.
-const two = "datacenters 2\nexpect datacenters 2 within 60s\n"
+// twoDatacenters is how a story begins that has a cluster in each of two datacenters.
+const twoDatacenters = "datacenters 2\nexpect datacenters 2 within 60s\n"
 
-// TestEachKindOfFaultShows: each one of them strikes, changes something, and is
+// TestEveryFaultKindHasAnEffect: each one of them strikes, changes something, and is
 // survived.
-func TestEachKindOfFaultShows(t *testing.T) {
+func TestEveryFaultKindHasAnEffect(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs a scenario for each kind of fault")
 	for f := range fault.Kinds {
 		t.Run(f.String(), func(t *testing.T) {
 			t.Parallel()
-			text, ok := shows[f]
+			text, ok := faultScenarios[f]
 			if !ok {
 				t.Fatal("no story shows it")
 			}
-			if !strings.HasPrefix(text, two) {
-				text = strings.Replace(three, "expect=3", "expect=3 snapshot=20", 1) + "clients 2 think=50ms\n" + text
+			if !strings.HasPrefix(text, twoDatacenters) {
+				text = strings.Replace(threeServers, "expect=3", "expect=3 snapshot=20", 1) + "clients 2 think=50ms\n" + text
 			}
 			sc, err := scenario.Parse("shows", text+"expect leader within 30s\nquiet 40s\n")
 			if err != nil {
@@ -120,9 +120,9 @@ func TestEachKindOfFaultShows(t *testing.T) {
 	}
 }
 
-// TestEachRateIsTheOneConfigured: within a tenth, where there were chances
+// TestFaultsFireAtConfiguredRate: within a tenth, where there were chances
 // enough.
-func TestEachRateIsTheOneConfigured(t *testing.T) {
+func TestFaultsFireAtConfiguredRate(t *testing.T) {
 	testdepth.SkipIfShort(t, "it needs many packets to measure a rate")
 	w := newWorld(1, "", nil, false)
 	d := faultStreams{name: "test"}
@@ -135,7 +135,7 @@ func TestEachRateIsTheOneConfigured(t *testing.T) {
 			n := want * fault.Million / int(p)
 			got := 0.0
 			for range n {
-				if d.strikes(w, f, p) {
+				if d.roll(w, f, p) {
 					got++
 				}
 			}
@@ -149,11 +149,11 @@ func TestEachRateIsTheOneConfigured(t *testing.T) {
 	}
 }
 
-// TestACrashLeavesWhatTheStepSays: and nothing else, until the step says that it
+// TestCrashModeControlsUnsyncedWrites: and nothing else, until the step says that it
 // is drawn again.
-func TestACrashLeavesWhatTheStepSays(t *testing.T) {
-	for word, kind := range map[string]fault.Kind{"lost": fault.UnsyncedLost, "kept": fault.UnsyncedKept} {
-		sc, err := scenario.Parse("leaves", three+"disk all sync=50ms crash="+word+"\nput a 1 nowait=1 outcome=any\nwait 10ms\ncrash all\ndisk all crash=any\nrestart all\nexpect leader within 5s\n")
+func TestCrashModeControlsUnsyncedWrites(t *testing.T) {
+	for mode, kind := range map[string]fault.Kind{"lost": fault.UnsyncedLost, "kept": fault.UnsyncedKept} {
+		sc, err := scenario.Parse("leaves", threeServers+"disk all sync=50ms crash="+mode+"\nput a 1 nowait=1 outcome=any\nwait 10ms\ncrash all\ndisk all crash=any\nrestart all\nexpect leader within 5s\n")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -163,11 +163,11 @@ func TestACrashLeavesWhatTheStepSays(t *testing.T) {
 		}
 		for k := fault.UnsyncedLost; k <= fault.UnsyncedKept; k++ {
 			if row := r.Ledger.Rows()[k]; (row.Fired > 0) != (k == kind) || row.Fired != row.Effective {
-				t.Errorf("crash=%s: row %+v", word, row)
+				t.Errorf("crash=%s: row %+v", mode, row)
 			}
 		}
 	}
-	if sc, err := scenario.Parse("leaves", three+"disk all crash=half\n"); err == nil {
+	if sc, err := scenario.Parse("leaves", threeServers+"disk all crash=half\n"); err == nil {
 		if _, err := Play(sc, Options{Seed: 1}); err == nil || !strings.Contains(err.Error(), "lost, torn, kept or any") {
 			t.Error(err)
 		}

@@ -6,28 +6,28 @@ import (
 	"testing"
 )
 
-// TestAFifoIsAQueueInBoundedMemory compares it with a slice whose front is cut
+// TestFifoIsQueueWithBoundedMemory compares it with a slice whose front is cut
 // off, and sees that it does not grow with what has passed through it.
-func TestAFifoIsAQueueInBoundedMemory(t *testing.T) {
-	const most = 20
+func TestFifoIsQueueWithBoundedMemory(t *testing.T) {
+	const maxLen = 20
 	rng := rand.New(rand.NewPCG(1, 2))
 	var q fifo[int]
-	var plain []int
+	var model []int
 	for i := range 10_000 {
-		if push := rng.IntN(2) == 0; push && len(plain) < most || len(plain) == 0 {
+		if push := rng.IntN(2) == 0; push && len(model) < maxLen || len(model) == 0 {
 			q.push(i)
-			plain = append(plain, i)
+			model = append(model, i)
 		} else {
-			if got := q.pop(); got != plain[0] {
-				t.Fatalf("step %d: took %d, want %d", i, got, plain[0])
+			if got := q.pop(); got != model[0] {
+				t.Fatalf("step %d: took %d, want %d", i, got, model[0])
 			}
-			plain = plain[1:]
+			model = model[1:]
 		}
-		if !slices.Equal(q.all(), plain) || q.len() != len(plain) {
-			t.Fatalf("step %d: holds %v, %d long, want %v", i, q.all(), q.len(), plain)
+		if !slices.Equal(q.all(), model) || q.len() != len(model) {
+			t.Fatalf("step %d: holds %v, %d long, want %v", i, q.all(), q.len(), model)
 		}
 	}
-	if cap(q.list) > 4*most {
-		t.Errorf("room for %d elements, though there never were more than %d", cap(q.list), most)
+	if cap(q.list) > 4*maxLen {
+		t.Errorf("room for %d elements, though there never were more than %d", cap(q.list), maxLen)
 	}
 }

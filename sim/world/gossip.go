@@ -15,24 +15,24 @@ import (
 	"praetor/swim"
 )
 
-var ruleDamaged = check.NewRule("what was damaged on its way is refused", "praetor, formats",
+var ruleCorruptRejected = check.NewRule("what was damaged on its way is refused", "praetor, formats",
 	"Every message has a checksum, so one with a wrong bit is dropped whole, whatever the network beneath let through.")
 
 // datagram is a gossip packet that has been sent. The network guarantees
 // nothing: the packet may be lost, doubled, late, overtaken or damaged.
 type datagram struct {
-	link *link
-	port uint16 // of the pool that it is for
-	data []byte
-	num  uint64 // its number among the datagrams of the link
-	sent int    // the number of its sending in the record
-	held bool   // it was held back, so that others overtake it
-	hurt bool   // a bit is wrong
+	link      *link
+	port      uint16 // of the pool that it is for
+	data      []byte
+	seq       uint64 // its number among the datagrams of the link
+	sendEvent int    // the number of its sending in the record
+	reordered bool   // it was held back, so that others overtake it
+	corrupt   bool   // a bit is wrong
 }
 
-// longestQueue is the longest time that a datagram waits for a slow link. One
+// maxQueueDelay is the longest time that a datagram waits for a slow link. One
 // that would wait longer is dropped, as by a router with a full buffer.
-const longestQueue = 500 * time.Millisecond
+const maxQueueDelay = 500 * time.Millisecond
 
 // sendPacket sends a gossip datagram.
 func (w *world) sendPacket(from *host, p swim.Packet) {
@@ -42,62 +42,62 @@ func (w *world) sendPacket(from *host, p swim.Packet) {
 		return
 	}
 	l := from.link(to)
-	d := &datagram{link: l, port: p.To.Port(), data: from.program.speak(p.Data)}
-	d.sent = w.sends(from, to, func() (string, story.About) { return w.packetAbout(p.Data) })
+	d := &datagram{link: l, port: p.To.Port(), data: from.program.rewrite(p.Data)}
+	d.sendEvent = w.recordSend(from, to, func() (string, story.About) { return w.packetAbout(p.Data) })
 	l.wire.sent++
-	d.num = l.wire.sent
+	d.seq = l.wire.sent
 	if l.dropsDatagram(d) {
 		d.lose()
 		return
 	}
 	s := l.takePlanned(packetGossip)
-	doubled := l.strikes(fault.Duplicate)
-	s.doubled, s.lost = s.doubled || doubled, l.loses() || s.lost
-	if l.strikes(fault.Flip) {
-		d.hurt, d.data = true, l.damage(fault.Flip, d.data)
+	duplicated := l.roll(fault.Duplicate)
+	s.duplicated, s.lost = s.duplicated || duplicated, l.rollLoss() || s.lost
+	if l.roll(fault.Flip) {
+		d.corrupt, d.data = true, l.flipBit(fault.Flip, d.data)
 	}
-	s.late += l.tail()
-	if d.held = l.strikes(fault.Reorder); d.held {
-		s.late += l.held(holdWidth)
+	s.delay += l.tailDelay()
+	if d.reordered = l.roll(fault.Reorder); d.reordered {
+		s.delay += l.reorderDelay(datagramReorderRange)
 	}
-	l.note(packetGossip, packetFault{s.lost || d.hurt, s.doubled && !d.hurt, s.late})
-	after := l.regular(l.loose, len(d.data)) + s.late
-	if s.lost || l.wire.free-w.now > longestQueue {
+	l.logPacket(packetGossip, packetFault{s.lost || d.corrupt, s.duplicated && !d.corrupt, s.delay})
+	delay := l.baseLatency(l.datagramRand, len(d.data)) + s.delay
+	if s.lost || l.wire.freeAt-w.now > maxQueueDelay {
 		d.lose()
 	} else {
-		w.after(after, func() { d.deliver() })
+		w.after(delay, func() { d.deliver() })
 	}
-	if s.doubled {
-		w.after(after+l.regular(l.loose, len(d.data)), func() {
-			if d.deliver() && doubled && !s.lost {
+	if s.duplicated {
+		w.after(delay+l.baseLatency(l.datagramRand, len(d.data)), func() {
+			if d.deliver() && duplicated && !s.lost {
 				w.ledger.Effect(fault.Duplicate)
 			}
 		})
 	}
 }
 
-// damage returns the bytes with one bit flipped.
-func (l *link) damage(f fault.Kind, b []byte) []byte {
+// flipBit returns the bytes with one bit flipped.
+func (l *link) flipBit(f fault.Kind, b []byte) []byte {
 	b = slices.Clone(b)
-	bit := l.streams.of(l.world, f).IntN(8 * len(b))
+	bit := l.streams.stream(l.world, f).IntN(8 * len(b))
 	b[bit/8] ^= 1 << (bit % 8)
 	return b
 }
 
-func (d *datagram) lose() { d.link.world.loses(d.link, d.sent) }
+func (d *datagram) lose() { d.link.world.countLoss(d.link, d.sendEvent) }
 
-// loses counts a packet that does not arrive, and records why.
-func (w *world) loses(l *link, sent int) {
+// countLoss counts a packet that does not arrive, and records why.
+func (w *world) countLoss(l *link, sendEvent int) {
 	w.counts.Lost++
 	switch {
 	case l.cut != nil:
-		w.drops(sent, "the link is cut")
+		w.recordDrop(sendEvent, "the link is cut")
 	case l.to.proc == nil:
-		w.drops(sent, "the receiver is down")
+		w.recordDrop(sendEvent, "the receiver is down")
 	case l.from.key.number != l.to.key.number:
-		w.drops(sent, "the receiver has another key")
+		w.recordDrop(sendEvent, "the receiver has another key")
 	default:
-		w.drops(sent, "lost on the way")
+		w.recordDrop(sendEvent, "lost on the way")
 	}
 }
 
@@ -106,7 +106,7 @@ func (w *world) loses(l *link, sent int) {
 func (d *datagram) deliver() bool {
 	l := d.link
 	w, p := l.world, l.to.proc
-	if p == nil || l.stops() {
+	if p == nil || l.blocks() {
 		d.lose()
 		return false
 	}
@@ -115,7 +115,7 @@ func (d *datagram) deliver() bool {
 		return true
 	}
 	if p.busy() {
-		return p.waitPacket(d)
+		return p.enqueuePacket(d)
 	}
 	d.arrive(p)
 	return true
@@ -124,39 +124,39 @@ func (d *datagram) deliver() bool {
 // arrive gives the datagram to the agent.
 func (d *datagram) arrive(p *process) {
 	l, w := d.link, d.link.world
-	if d.held && d.num < l.wire.newest {
+	if d.reordered && d.seq < l.wire.maxArrived {
 		w.ledger.Effect(fault.Reorder)
 	}
-	l.wire.newest = max(l.wire.newest, d.num)
+	l.wire.maxArrived = max(l.wire.maxArrived, d.seq)
 	w.counts.Packets++
-	w.receives(d.sent, l.from, l.to)
+	w.recordReceive(d.sendEvent, l.from, l.to)
 	w.trace.message(w.now, l.from, l.to, d.data, func() string { return packetText(d.data) })
 	pool, from := p.pool(d.port), netip.AddrPortFrom(l.from.gossip.Addr(), d.port)
 	switch {
-	case d.hurt:
-		d.mustBeRefused(pool, p.now(), from)
-	case l.from.program.speech != present:
-		p.hears(check.Packet, from, d.port, d.data)
+	case d.corrupt:
+		d.checkRejected(pool, p.now(), from)
+	case l.from.program.version != versionCurrent:
+		p.reportGossipInput(check.Packet, from, d.port, d.data)
 		before := pool.Stats().Dropped
 		pool.Packet(p.now(), from, d.data)
 		if after := pool.Stats().Dropped; after.Version+after.Unknown > before.Version+before.Unknown {
 			l.from.program.cause.effect()
 		}
 	default:
-		p.hears(check.Packet, from, d.port, d.data)
+		p.reportGossipInput(check.Packet, from, d.port, d.data)
 		pool.Packet(p.now(), from, d.data)
 	}
-	p.carryOut()
+	p.applyEffects()
 }
 
-// mustBeRefused gives the agent a datagram that was damaged on its way. Its
+// checkRejected gives the agent a datagram that was damaged on its way. Its
 // checksum must show it.
-func (d *datagram) mustBeRefused(to pool, now time.Duration, from netip.AddrPort) {
+func (d *datagram) checkRejected(to pool, now time.Duration, from netip.AddrPort) {
 	before := to.Stats().Dropped
 	to.Packet(now, from, d.data)
 	after := to.Stats().Dropped
 	if after.Malformed+after.Version == before.Malformed+before.Version {
-		d.link.world.Fail(ruleDamaged, hostNames([]*host{d.link.from, d.link.to}), "datagram %x was taken in", d.data)
+		d.link.world.Fail(ruleCorruptRejected, hostNames([]*host{d.link.from, d.link.to}), "datagram %x was taken in", d.data)
 	}
 	d.link.world.ledger.Effect(fault.Flip)
 }
@@ -173,45 +173,45 @@ var (
 // exchange is a request and its reply over a TCP connection of their own.
 // Gossip uses them to exchange whole lists of members (push-pull).
 type exchange struct {
-	world *world
-	from  *process
-	to    *host
-	ask   swim.Stream
-	peer  *process // the process that accepted the connection; nil: TCP repeats the handshake
-	start time.Duration
-	sent  int  // the number of its last message in the record
-	hurt  bool // the request was damaged on its way
-	over  bool // the asking side has its result
+	world     *world
+	from      *process
+	to        *host
+	request   swim.Stream
+	peer      *process // the process that accepted the connection; nil: TCP repeats the handshake
+	start     time.Duration
+	sendEvent int  // the number of its last message in the record
+	corrupt   bool // the request was damaged on its way
+	finished  bool // the asking side has its result
 }
 
 // startExchange connects, which takes a round trip, and sends the request.
 func (w *world) startExchange(from *process, s swim.Stream) {
-	x := &exchange{world: w, from: from, to: w.hostAt(s.To.Addr()), ask: s, start: w.now}
-	x.ask.Data = from.host.program.speak(s.Data)
+	x := &exchange{world: w, from: from, to: w.hostAt(s.To.Addr()), request: s, start: w.now}
+	x.request.Data = from.host.program.rewrite(s.Data)
 	if x.to == nil {
 		x.timeOut("nobody has the address")
 		return
 	}
-	there, back := from.host.link(x.to), x.to.link(from.host)
-	x.sends(from.host, x.to, "asks")
-	x.hurt = there.strikes(fault.Garble)
-	if x.hurt {
-		x.ask.Data = there.damage(fault.Garble, x.ask.Data)
+	outbound, inbound := from.host.link(x.to), x.to.link(from.host)
+	x.recordSend(from.host, x.to, "asks")
+	x.corrupt = outbound.roll(fault.Garble)
+	if x.corrupt {
+		x.request.Data = outbound.flipBit(fault.Garble, x.request.Data)
 	}
-	syn, ack, request := there.reliableLatency(packetConnect, handshake), back.reliableLatency(packetConnect, handshake), there.reliableLatency(packetAsks, len(x.ask.Data))
+	syn, ack, request := outbound.reliableLatency(packetConnect, handshakeSize), inbound.reliableLatency(packetConnect, handshakeSize), outbound.reliableLatency(packetRequest, len(x.request.Data))
 	w.after(syn, func() {
 		x.peer = x.to.proc
 		w.after(ack, func() {
-			if from.alive() && !x.givenUp() {
+			if from.alive() && !x.checkTimeout() {
 				w.after(request, x.arrive)
 			}
 		})
 	})
 }
 
-// givenUp reports whether the asking side has waited too long. If so, it gets a
+// checkTimeout reports whether the asking side has waited too long. If so, it gets a
 // timeout.
-func (x *exchange) givenUp() bool {
+func (x *exchange) checkTimeout() bool {
 	if x.world.now < x.start+exchangeTimeout {
 		return false
 	}
@@ -221,36 +221,36 @@ func (x *exchange) givenUp() bool {
 
 // arrive brings the request to the other side.
 func (x *exchange) arrive() {
-	w, there, back := x.world, x.from.host.link(x.to), x.to.link(x.from.host)
-	if x.givenUp() {
+	w, outbound, inbound := x.world, x.from.host.link(x.to), x.to.link(x.from.host)
+	if x.checkTimeout() {
 		return
 	}
-	if there.stops() || back.stops() || there.dropsRequest(x.ask.To.Port()) {
+	if outbound.blocks() || inbound.blocks() || outbound.dropsRequest(x.request.To.Port()) {
 		x.timeOut("the link is cut")
 		return
 	}
-	if until, ok := there.clogged(); ok {
+	if until, ok := outbound.clogged(); ok {
 		w.at(until, x.arrive)
 		return
 	}
 	p := x.to.proc
 	switch {
-	case !there.understood():
-		w.drops(x.sent, "the receiver has another key")
-		x.end(back.latency(handshake), nil, errReset)
+	case !outbound.keysMatch():
+		w.recordDrop(x.sendEvent, "the receiver has another key")
+		x.respond(inbound.latency(handshakeSize), nil, errReset)
 	case p == nil:
-		w.drops(x.sent, "the receiver is down")
-		x.end(back.latency(handshake), nil, errRefused)
+		w.recordDrop(x.sendEvent, "the receiver is down")
+		x.respond(inbound.latency(handshakeSize), nil, errRefused)
 	case x.peer != nil && p != x.peer:
-		w.drops(x.sent, "the receiver has begun anew")
-		x.end(back.latency(handshake), nil, errReset)
-	case there.strikes(fault.Reset):
+		w.recordDrop(x.sendEvent, "the receiver has begun anew")
+		x.respond(inbound.latency(handshakeSize), nil, errReset)
+	case outbound.roll(fault.Reset):
 		w.ledger.Effect(fault.Reset)
-		w.drops(x.sent, "the connection is reset")
-		x.end(back.latency(handshake), nil, errReset)
+		w.recordDrop(x.sendEvent, "the connection is reset")
+		x.respond(inbound.latency(handshakeSize), nil, errReset)
 	case p.busy():
 		x.timeOut("the receiver stands still") // unless it comes to it in time
-		p.wait(func() { x.serve(p) })
+		p.enqueue(func() { x.serve(p) })
 	default:
 		x.serve(p)
 	}
@@ -258,81 +258,81 @@ func (x *exchange) arrive() {
 
 // serve lets the receiver answer the request.
 func (x *exchange) serve(p *process) {
-	w, back := x.world, x.to.link(x.from.host)
+	w, inbound := x.world, x.to.link(x.from.host)
 	w.counts.Messages++
-	w.receives(x.sent, x.from.host, x.to)
-	w.trace.message(w.now, x.from.host, x.to, x.ask.Data, x.text("asks"))
-	port := x.ask.To.Port()
+	w.recordReceive(x.sendEvent, x.from.host, x.to)
+	w.trace.message(w.now, x.from.host, x.to, x.request.Data, x.text("asks"))
+	port := x.request.To.Port()
 	from := netip.AddrPortFrom(x.from.host.gossip.Addr(), port)
-	heard := x.ask.Data
-	if x.hurt || !swim.IsState(heard) {
-		heard = nil
+	state := x.request.Data
+	if x.corrupt || !swim.IsState(state) {
+		state = nil
 	}
-	p.hears(check.Exchange, from, port, heard)
-	reply, err := p.pool(port).StreamRequest(p.now(), from, x.ask.Data)
+	p.reportGossipInput(check.Exchange, from, port, state)
+	reply, err := p.pool(port).StreamRequest(p.now(), from, x.request.Data)
 	if port == portGossip {
 		w.check.Replies(p, reply)
 	}
-	p.carryOut()
-	if x.hurt {
+	p.applyEffects()
+	if x.corrupt {
 		if err == nil {
-			w.Fail(ruleDamaged, hostNames([]*host{x.from.host, x.to}), "exchange %x was taken in", x.ask.Data)
+			w.Fail(ruleCorruptRejected, hostNames([]*host{x.from.host, x.to}), "exchange %x was taken in", x.request.Data)
 		}
 		w.ledger.Effect(fault.Garble)
 	}
 	if err != nil {
-		x.end(back.latency(handshake), nil, errReset)
+		x.respond(inbound.latency(handshakeSize), nil, errReset)
 		return
 	}
-	x.sends(x.to, x.from.host, "answers")
-	x.end(back.reliableLatency(packetAnswers, len(reply)), reply, nil)
+	x.recordSend(x.to, x.from.host, "answers")
+	x.respond(inbound.reliableLatency(packetResponse, len(reply)), reply, nil)
 }
 
-// end sends the reply or the error back.
-func (x *exchange) end(after time.Duration, reply []byte, err error) {
-	x.world.after(after, func() {
+// respond sends the reply or the error back.
+func (x *exchange) respond(delay time.Duration, reply []byte, err error) {
+	x.world.after(delay, func() {
 		switch {
-		case err == nil && x.to.link(x.from.host).stops():
+		case err == nil && x.to.link(x.from.host).blocks():
 			x.timeOut("the link is cut")
 		default:
-			x.from.turn(func() { x.reply(reply, err) })
+			x.from.runOrEnqueue(func() { x.finish(reply, err) })
 		}
 	})
 }
 
 // timeOut lets the asking side time out, unless a reply arrives before that.
-func (x *exchange) timeOut(why string) {
-	x.world.drops(x.sent, why)
+func (x *exchange) timeOut(reason string) {
+	x.world.recordDrop(x.sendEvent, reason)
 	x.world.at(x.start+exchangeTimeout, func() {
-		x.from.turn(func() { x.reply(nil, errTimeout) })
+		x.from.runOrEnqueue(func() { x.finish(nil, errTimeout) })
 	})
 }
 
-// reply gives the asking side the result. Further results are ignored.
-func (x *exchange) reply(reply []byte, err error) {
-	if x.over || !x.from.alive() {
+// finish gives the asking side the result. Further results are ignored.
+func (x *exchange) finish(data []byte, err error) {
+	if x.finished || !x.from.alive() {
 		return
 	}
-	x.over = true
+	x.finished = true
 	if err == nil {
-		x.world.receives(x.sent, x.to, x.from.host)
+		x.world.recordReceive(x.sendEvent, x.to, x.from.host)
 	}
 	if x.to != nil {
-		x.world.trace.message(x.world.now, x.to, x.from.host, reply, x.text("answers"))
+		x.world.trace.message(x.world.now, x.to, x.from.host, data, x.text("answers"))
 	}
-	port := x.ask.To.Port()
-	x.from.hears(check.Exchange, x.ask.To, port, reply)
-	x.from.pool(port).StreamReply(x.from.now(), x.ask.ID, reply, err)
-	x.from.carryOut()
+	port := x.request.To.Port()
+	x.from.reportGossipInput(check.Exchange, x.request.To, port, data)
+	x.from.pool(port).StreamReply(x.from.now(), x.request.ID, data, err)
+	x.from.applyEffects()
 }
 
-// sends records that a message of the exchange is sent.
-func (x *exchange) sends(from, to *host, verb string) {
-	x.sent = x.world.sends(from, to, func() (string, story.About) { return x.text(verb)(), story.About{Topic: "exchange"} })
+// recordSend records that a message of the exchange is sent.
+func (x *exchange) recordSend(from, to *host, kind string) {
+	x.sendEvent = x.world.recordSend(from, to, func() (string, story.About) { return x.text(kind)(), story.About{Topic: "exchange"} })
 }
 
-func (x *exchange) text(verb string) func() string {
-	return func() string { return fmt.Sprintf("gossip exchange %d %s", x.ask.ID, verb) }
+func (x *exchange) text(kind string) func() string {
+	return func() string { return fmt.Sprintf("gossip exchange %d %s", x.request.ID, kind) }
 }
 
 func packetText(data []byte) string { return fmt.Sprintf("gossip packet of %d bytes", len(data)) }
@@ -346,9 +346,9 @@ type gossipKey struct {
 	cause  *injection // the step that changed it, or nil
 }
 
-// understood reports whether both hosts of the link have the same key. Call it
+// keysMatch reports whether both hosts of the link have the same key. Call it
 // only when something is sent: a different key then counts as effective.
-func (l *link) understood() bool {
+func (l *link) keysMatch() bool {
 	a, b := l.from.key, l.to.key
 	if a.number == b.number {
 		return true
@@ -358,7 +358,7 @@ func (l *link) understood() bool {
 	return false
 }
 
-func (p *player) setGossipKey(st scenario.Step) error {
+func (p *runner) setGossipKey(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
@@ -367,7 +367,7 @@ func (p *player) setGossipKey(st scenario.Step) error {
 	if err != nil || n < 0 {
 		return fmt.Errorf("it is: %s", st.Usage())
 	}
-	p.noteTroubles()
+	p.recordImpairments()
 	for _, h := range hs {
 		h.key = gossipKey{n, p.injectIf(n > 0, fault.Key)}
 	}

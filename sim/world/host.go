@@ -51,34 +51,34 @@ type host struct {
 	backup           *disk.Disk // an older copy, or nil
 	storage          storageProfile
 	faults           diskFaults
-	rehearsals       *rand.Rand     // see rehearse
-	proc             *process       // nil while the agent is down
-	life             int            // how often the agent was started
-	left             bool           // its agent has left; only a step starts it again
-	gone             time.Duration  // when it last came back after it had left
-	moves            int            // how often its address changed
-	moved            *injection     // the step that changed it last, or nil
-	renamed          int            // how often it got a new ID
-	timing           timing         // of its server's elections and its gossip
-	load             load           // on its CPU
-	known            []*host        // the hosts that its agent last saw alive
-	abroad           []*host        // the servers of other datacenters that it joins or last saw alive
-	last             *server.Status // the status of its server when that stopped
-	saved            registrations  // services and checks that its agent saved
-	home             roster.Home    // the cluster that its client agent remembers
-	apps             []*app         // that run on it, in the order in which they started
-	changed          time.Duration  // when its agent last started or stopped
-	troubledAt       time.Duration  // when noteTrouble last found it in trouble
-	leaving          bool           // it was told to leave
-	restarts         bool           // the faults are over: if an earlier one still stops it, restart it
-	resigns          bool           // it was told to resign, and still runs
-	again            bool           // a step restarts it once it has resigned
-	demoted          bool           // an operator removed it from the cluster
-	removedWhileDown bool           // it was down when an operator removed it, and still is
+	recoveryRand     *rand.Rand             // see rehearse
+	proc             *process               // nil while the agent is down
+	generation       int                    // how often the agent was started
+	left             bool                   // its agent has left; only a step starts it again
+	returnedAt       time.Duration          // when it last came back after it had left
+	moves            int                    // how often its address changed
+	moveCause        *injection             // the step that changed it last, or nil
+	idChanges        int                    // how often it got a new ID
+	timing           timing                 // of its server's elections and its gossip
+	load             cpuLoad                // on its CPU
+	known            []*host                // the hosts that its agent last saw alive
+	wanPeers         []*host                // the servers of other datacenters that it joins or last saw alive
+	lastStatus       *server.Status         // the status of its server when that stopped
+	saved            registrations          // services and checks that its agent saved
+	ownCluster       roster.ClusterIdentity // the cluster that its client agent remembers
+	apps             []*app                 // that run on it, in the order in which they started
+	changedAt        time.Duration          // when its agent last started or stopped
+	impairedAt       time.Duration          // when recordImpairment last found it in trouble
+	leaving          bool                   // it was told to leave
+	autoRestart      bool                   // the faults are over: if an earlier one still stops it, restart it
+	resigning        bool                   // it was told to resign, and still runs
+	restartPending   bool                   // a step restarts it once it has resigned
+	demoted          bool                   // an operator removed it from the cluster
+	removedWhileDown bool                   // it was down when an operator removed it, and still is
 
-	maintained map[string]bool // services in maintenance; "" stands for the whole host
-	rand       *rand.Rand
-	stopped    time.Duration // when its agent last stopped
+	inMaintenance map[string]bool // services in maintenance; "" stands for the whole host
+	rand          *rand.Rand
+	stoppedAt     time.Duration // when its agent last stopped
 }
 
 // spec is how the agent on a host is configured.
@@ -100,8 +100,8 @@ type storageProfile struct {
 
 // The speed of a good disk.
 const (
-	goodSync   = 200 * time.Microsecond
-	goodJitter = 300 * time.Microsecond
+	healthySync   = 200 * time.Microsecond
+	healthyJitter = 300 * time.Microsecond
 )
 
 // addHost adds a host on which no agent runs yet.
@@ -111,15 +111,15 @@ func (w *world) addHost(name string, s spec) *host {
 		world: w, num: n, name: name, id: raft.NodeID(name), spec: s,
 		gossip: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte((n + 1) >> 8), byte(n + 1)}), portGossip),
 		storage: storageProfile{
-			sync: goodSync, jitter: goodJitter,
+			sync: healthySync, jitter: healthyJitter,
 			rand: kernel.Stream(w.seed, "sync "+name),
 		},
 	}
 	h.saved = newRegistrations()
 	h.faults.streams.name = "disk " + name
-	h.rehearsals = kernel.Stream(w.seed, "rehearsals "+name)
+	h.recoveryRand = kernel.Stream(w.seed, "rehearsals "+name)
 	h.format()
-	h.rand, h.maintained = kernel.Stream(w.seed, "apps "+name), map[string]bool{}
+	h.rand, h.inMaintenance = kernel.Stream(w.seed, "apps "+name), map[string]bool{}
 	w.hosts, w.observed = append(w.hosts, h), append(w.observed, h)
 	return h
 }
@@ -163,8 +163,8 @@ func (h *host) link(to *host) *link {
 // address returns the address at which other servers reach this one.
 func (h *host) address() netip.AddrPort { return netip.AddrPortFrom(h.gossip.Addr(), portServer) }
 
-// up returns the hosts whose agent is running, servers and clients.
-func (w *world) up() []*host {
+// runningAgents returns the hosts whose agent is running, servers and clients.
+func (w *world) runningAgents() []*host {
 	hs := make([]*host, 0, len(w.hosts))
 	for _, h := range w.hosts {
 		if h.proc != nil {
@@ -174,9 +174,9 @@ func (w *world) up() []*host {
 	return hs
 }
 
-// live returns the hosts whose server is running.
-func (w *world) live() []*host {
-	return slices.DeleteFunc(w.up(), func(h *host) bool { return h.spec.client })
+// runningServers returns the hosts whose server is running.
+func (w *world) runningServers() []*host {
+	return slices.DeleteFunc(w.runningAgents(), func(h *host) bool { return h.spec.client })
 }
 
 // boot starts the agent from what its disk holds. After a crash, that must
@@ -187,32 +187,32 @@ func (h *host) boot() {
 		return
 	}
 	if h.leaving {
-		h.left, h.leaving, h.gone = false, false, h.world.now
+		h.left, h.leaving, h.returnedAt = false, false, h.world.now
 	}
-	h.life++
-	h.removedWhileDown, h.resigns, h.again = false, false, false
+	h.generation++
+	h.removedWhileDown, h.resigning, h.restartPending = false, false, false
 	p, err := newProcess(h)
 	switch {
-	case h.dead():
+	case h.powerLost():
 		h.world.counts.Crashes++
-		h.world.say(h.name, "crash: power fails while it starts")
+		h.world.logf(h.name, "crash: power fails while it starts")
 		h.loseUnsynced()
 	case errors.Is(err, disk.ErrIO), errors.Is(err, disk.ErrFull):
-		h.world.say(h.name, "does not start: %v", err)
-	case h.mayRefuse(err):
-		h.faults.rotten.effect()
-		h.world.say(h.name, "does not start: %v", err)
+		h.world.logf(h.name, "does not start: %v", err)
+	case h.isExpectedCorruption(err):
+		h.faults.bitRot.effect()
+		h.world.logf(h.name, "does not start: %v", err)
 	case err != nil:
 		h.world.Fail(ruleStarts, []string{h.name}, "%v", err)
 	default:
-		h.proc, h.changed = p, h.world.now
-		h.moved.effect()
+		h.proc, h.changedAt = p, h.world.now
+		h.moveCause.effect()
 		p.checkOffset()
 		h.world.check.Liveness.Changed(h)
-		p.keeper.members(p.core.Members(), nil)
-		p.joining.begin(p)
-		p.carryOut()
-		p.keeper.carryOut()
+		p.registry.updateMembers(p.core.Members(), nil)
+		p.joiner.start(p)
+		p.applyEffects()
+		p.registry.applyEffects()
 	}
 }
 
@@ -222,34 +222,34 @@ func (h *host) crash() {
 		return
 	}
 	h.world.counts.Crashes++
-	h.world.say(h.name, "crash: power fails")
-	h.happens(hostEvent{kind: scenario.Crashes})
+	h.world.logf(h.name, "crash: power fails")
+	h.emit(hostEvent{kind: scenario.Crashes})
 	h.loseUnsynced()
-	h.saved.crash(kernel.Stream(h.world.seed, fmt.Sprintf("crash of what is kept %s %d", h.name, h.life)))
+	h.saved.crash(kernel.Stream(h.world.seed, fmt.Sprintf("crash of what is kept %s %d", h.name, h.generation)))
 	h.stop()
 }
 
 // kill ends the process only. The operating system keeps what it wrote.
-func (h *host) kill(why string) {
+func (h *host) kill(reason string) {
 	if h.proc == nil {
 		return
 	}
 	h.world.counts.Crashes++
-	h.world.say(h.name, "stops: %s", why)
-	h.happens(hostEvent{kind: scenario.Stops, text: why})
+	h.world.logf(h.name, "stops: %s", reason)
+	h.emit(hostEvent{kind: scenario.Stops, text: reason})
 	h.stop()
 }
 
 // stop removes the process and closes its connections.
 func (h *host) stop() {
 	p := h.proc
-	h.last, h.stopped = h.status(), h.world.now
+	h.lastStatus, h.stoppedAt = h.status(), h.world.now
 	p.checkDrift()
 	h.world.check.Stops(p)
-	h.proc, h.changed = nil, h.world.now
-	p.abandon()
+	h.proc, h.changedAt = nil, h.world.now
+	p.failPending()
 	h.world.check.Liveness.Changed(h)
-	for _, other := range h.world.live() {
+	for _, other := range h.world.runningServers() {
 		if c := other.proc.conns[h.num]; c != nil {
 			c.reset()
 		}
@@ -259,8 +259,8 @@ func (h *host) stop() {
 // format gives the host an empty disk.
 func (h *host) format() {
 	h.disk = disk.New()
-	h.disk.Fault = h.strike
-	h.faults.rotten = nil
+	h.disk.Fault = h.pickDiskFault
+	h.faults.bitRot = nil
 }
 
 // move gives the host another address, if its agent is down. It reports whether
@@ -272,20 +272,20 @@ func (h *host) move(d *injection) bool {
 	h.moves++
 	b := h.gossip.Addr().As4()
 	b[1] = byte(h.moves)
-	h.gossip, h.moved = netip.AddrPortFrom(netip.AddrFrom4(b), portGossip), d
+	h.gossip, h.moveCause = netip.AddrPortFrom(netip.AddrFrom4(b), portGossip), d
 	return true
 }
 
 // restart starts the agent, or lets it start once it has resigned. It reports
 // whether that changes anything.
 func (h *host) restart() bool {
-	was := h.proc
-	if was != nil && h.resigns && !h.again {
-		h.again = true
+	prev := h.proc
+	if prev != nil && h.resigning && !h.restartPending {
+		h.restartPending = true
 		return true
 	}
 	h.boot()
-	return h.proc != was
+	return h.proc != prev
 }
 
 // wipe empties the disk of a server that is down. It reports whether the disk
@@ -296,7 +296,7 @@ func (h *host) wipe() bool {
 	}
 	names, _ := h.disk.List()
 	h.world.check.Wiped(h)
-	h.forget()
+	h.clearSavedState()
 	h.format()
 	return len(names) > 0
 }
@@ -308,56 +308,56 @@ func (h *host) rewind() bool {
 		return false
 	}
 	h.disk = h.backup.Copy()
-	h.disk.Fault = h.strike
+	h.disk.Fault = h.pickDiskFault
 	return true
 }
 
-// speech is the version of the gossip protocol that the program on a host speaks.
+// protocolVersion is the version of the gossip protocol that the program on a host speaks.
 // All hosts run the present code. To simulate another version, its messages are
 // rewritten when they are sent.
-type speech uint8
+type protocolVersion uint8
 
 const (
-	present speech = iota
-	older          // a version that is no longer supported: its messages are refused
-	newer          // messages have a section of an unknown kind, which is skipped
+	versionCurrent protocolVersion = iota
+	versionOlder                   // a version that is no longer supported: its messages are refused
+	versionNewer                   // messages have a section of an unknown kind, which is skipped
 )
 
 // program is the version of the program on a host.
 type program struct {
-	speech speech
-	cause  *injection // the step that installed it, or nil
+	version protocolVersion
+	cause   *injection // the step that installed it, or nil
 }
 
 // The layout of a gossip message: the version, a checksum of everything else, and
 // the body. See package swim.
 const (
-	gossipSum   = 1
-	gossipBody  = 5
-	futureKind  = 200
-	roomForMore = 1000 // bytes; a longer message has no room for another section
+	gossipChecksumOffset = 1
+	gossipBodyOffset     = 5
+	futureKind           = 200
+	maxExtensibleSize    = 1000 // bytes; a longer message has no room for another section
 )
 
-// speak returns a message as the host's version of the program would write it.
-func (b program) speak(msg []byte) []byte {
-	switch b.speech {
-	case older:
+// rewrite returns a message as the host's version of the program would write it.
+func (b program) rewrite(msg []byte) []byte {
+	switch b.version {
+	case versionOlder:
 		msg = slices.Clone(msg)
 		msg[0] = 0
-		reseal(msg)
-	case newer:
-		if len(msg) > roomForMore {
+		updateChecksum(msg)
+	case versionNewer:
+		if len(msg) > maxExtensibleSize {
 			return msg
 		}
 		msg = append(slices.Clone(msg), futureKind, 4, 'n', 'e', 'w', 's')
-		reseal(msg)
+		updateChecksum(msg)
 	}
 	return msg
 }
 
-func reseal(msg []byte) {
-	version := crc32.Checksum(msg[:gossipSum], castagnoli)
-	binary.BigEndian.PutUint32(msg[gossipSum:], crc32.Update(version, castagnoli, msg[gossipBody:]))
+func updateChecksum(msg []byte) {
+	version := crc32.Checksum(msg[:gossipChecksumOffset], castagnoli)
+	binary.BigEndian.PutUint32(msg[gossipChecksumOffset:], crc32.Update(version, castagnoli, msg[gossipBodyOffset:]))
 }
 
 // timing has the timeouts of a host's agent, from its next start on. They stand
@@ -370,9 +370,9 @@ type timing struct {
 	cause      *injection    // the step that set it, or nil
 }
 
-// hurry sets the intervals of an agent's gossip. It returns how many times faster
+// applyGossip sets the intervals of an agent's gossip. It returns how many times faster
 // than usual they are.
-func (t timing) hurry(c *swim.Config) int {
+func (t timing) applyGossip(c *swim.Config) int {
 	if t.gossip > 1 {
 		t.cause.fire()
 		t.cause.effect()
@@ -382,8 +382,8 @@ func (t timing) hurry(c *swim.Config) int {
 	return t.gossip
 }
 
-// apply sets the election timeouts of a server, as the agent does.
-func (t timing) apply(c *raft.Config) {
+// applyRaft sets the election timeouts of a server, as the agent does.
+func (t timing) applyRaft(c *raft.Config) {
 	t.cause.fire()
 	if m := time.Duration(t.multiplier); m > 1 {
 		c.ElectionTimeoutMin, c.ElectionTimeoutMax = m*250*time.Millisecond, m*500*time.Millisecond
@@ -391,15 +391,15 @@ func (t timing) apply(c *raft.Config) {
 	}
 }
 
-func (p *player) setTiming(st scenario.Step) error {
+func (p *runner) setTiming(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
 	}
 	n, err := st.Number("multiplier")
-	gossip, wrong := st.Number("gossip")
-	reap, bad := st.Duration("reap", 0)
-	if cmp.Or(err, wrong, bad) != nil || n+gossip < 1 && reap <= 0 || n < 0 || n > 10 || gossip < 0 || gossip > 10 {
+	gossip, gossipErr := st.Number("gossip")
+	reap, reapErr := st.Duration("reap", 0)
+	if cmp.Or(err, gossipErr, reapErr) != nil || n+gossip < 1 && reap <= 0 || n < 0 || n > 10 || gossip < 0 || gossip > 10 {
 		return fmt.Errorf("it is: %s", st.Usage())
 	}
 	for _, h := range hs {

@@ -17,27 +17,27 @@ import (
 // add one, give it a row in hostActions and a field in hostFaults.
 
 // hostActions maps the verbs of host faults to their actions.
-var hostActions = map[string]func(*player, scenario.Step) error{
-	"crash":   eachHost(fault.Crash, wasUp((*host).crash)),
-	"kill":    eachHost(fault.Kill, wasUp(func(h *host) { h.kill("killed") })),
+var hostActions = map[string]func(*runner, scenario.Step) error{
+	"crash":   eachHost(fault.Crash, wasRunning((*host).crash)),
+	"kill":    eachHost(fault.Kill, wasRunning(func(h *host) { h.kill("killed") })),
 	"restart": eachHost(fault.Restart, (*host).restart),
 	"bounce":  eachHost(fault.Bounce, (*host).bounce),
-	"pause":   (*player).pause,
-	"resume":  (*player).resume,
-	"cpu":     (*player).setCPU,
-	"clock":   (*player).setClock,
-	"timing":  (*player).setTiming,
-	"binary":  (*player).setProgram,
-	"rekey":   (*player).setGossipKey,
-	"move":    (*player).move,
+	"pause":   (*runner).pause,
+	"resume":  (*runner).resume,
+	"cpu":     (*runner).setCPU,
+	"clock":   (*runner).setClock,
+	"timing":  (*runner).setTiming,
+	"binary":  (*runner).setProgram,
+	"rekey":   (*runner).setGossipKey,
+	"move":    (*runner).move,
 	"replace": eachHost(fault.Replace, (*host).replace),
 
-	"disk":   (*player).setDisk,
-	"wipe":   (*player).wipe,
-	"backup": (*player).backup,
+	"disk":   (*runner).setDisk,
+	"wipe":   (*runner).wipe,
+	"backup": (*runner).backup,
 	"rewind": eachHost(fault.Rewind, (*host).rewind),
-	"rot":    (*player).rotDisk,
-	"doom":   (*player).doom,
+	"rot":    (*runner).rotDisk,
+	"doom":   (*runner).setCrashPoint,
 }
 
 // hostFaults holds faults that outlive the agent's process. The zero value is a
@@ -48,24 +48,24 @@ type hostFaults struct {
 	skew    skew // of its clock
 }
 
-// mend ends the faults of a host, and starts its agent.
-func (h *host) mend() {
-	h.faults.leaves, h.faults.spoils = disk.Anything, nil
-	h.faults.sync, h.faults.dooms, h.faults.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
-	h.storage.sync, h.storage.jitter, h.storage.slow = goodSync, goodJitter, nil
+// clearFaults ends the faults of a host, and starts its agent.
+func (h *host) clearFaults() {
+	h.faults.leaves, h.faults.leavesCause = disk.Anything, nil
+	h.faults.sync, h.faults.crashPoints, h.faults.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
+	h.storage.sync, h.storage.jitter, h.storage.slow = healthySync, healthyJitter, nil
 	h.hostFaults = hostFaults{}
 	h.resume()
-	h.slowDown(0, nil)
-	h.restarts = true
+	h.setEventCost(0, nil)
+	h.autoRestart = true
 	h.boot()
 }
 
-func (p *player) pause(st scenario.Step) error {
+func (p *runner) pause(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
 	}
-	how, err := st.Duration("for", 0)
+	duration, err := st.Duration("for", 0)
 	kind, clock := fault.Pause, st.Named["clock"]
 	switch clock {
 	case "":
@@ -77,7 +77,7 @@ func (p *player) pause(st scenario.Step) error {
 	for _, h := range hs {
 		d := p.inject(kind)
 		d.fire()
-		h.pause(d, how)
+		h.pause(d, duration)
 		if kind == fault.Suspend {
 			h.suspend(clock == "set")
 		}
@@ -85,7 +85,7 @@ func (p *player) pause(st scenario.Step) error {
 	return err
 }
 
-func (p *player) resume(st scenario.Step) error {
+func (p *runner) resume(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	for _, h := range hs {
 		h.resume()
@@ -93,7 +93,7 @@ func (p *player) resume(st scenario.Step) error {
 	return err
 }
 
-func (p *player) setCPU(st scenario.Step) error {
+func (p *runner) setCPU(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (p *player) setCPU(st scenario.Step) error {
 		return fmt.Errorf("cost=%s: not a duration up to a second", st.Named["cost"])
 	}
 	for _, h := range hs {
-		h.slowDown(cost, p.injectIf(cost > 0, fault.SlowCPU))
+		h.setEventCost(cost, p.injectIf(cost > 0, fault.SlowCPU))
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (h *host) bounce() bool {
 	return h.restart()
 }
 
-func (p *player) move(st scenario.Step) error {
+func (p *runner) move(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	d := p.inject(fault.Move)
 	for _, h := range hs {
@@ -126,7 +126,7 @@ func (p *player) move(st scenario.Step) error {
 		}
 	}
 	if err == nil && !d.fired {
-		p.didNothing(st, hs)
+		p.logNoOp(st, hs)
 	}
 	return err
 }
@@ -138,14 +138,14 @@ func (h *host) replace() bool {
 	if !h.wipe() {
 		return false
 	}
-	h.renamed++
-	h.id = raft.NodeID(fmt.Sprintf("%s-%d", h.name, h.renamed))
+	h.idChanges++
+	h.id = raft.NodeID(fmt.Sprintf("%s-%d", h.name, h.idChanges))
 	h.spec.expect = 0
 	return true
 }
 
 // backup keeps a copy of disks.
-func (p *player) backup(st scenario.Step) error {
+func (p *runner) backup(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	for _, h := range hs {
 		h.backup = h.disk.Copy()
@@ -157,11 +157,11 @@ func (p *player) backup(st scenario.Step) error {
 // old ID has forgotten its promises. The cluster survives that as long as a
 // majority remembers theirs. In a random scenario others may have forgotten as
 // well, so "if=out" wipes only servers that were removed from the cluster.
-func (p *player) wipe(st scenario.Step) error {
+func (p *runner) wipe(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	d := p.inject(fault.Wipe)
 	for _, h := range hs {
-		if st.Named["if"] == "out" && !(h.removedWhileDown && h.forgettable()) {
+		if st.Named["if"] == "out" && !(h.removedWhileDown && h.safeToWipe()) {
 			continue
 		}
 		d.fire()
@@ -169,13 +169,13 @@ func (p *player) wipe(st scenario.Step) error {
 			d.effect()
 		}
 	}
-	if err == nil && !d.shown {
-		p.didNothing(st, hs)
+	if err == nil && !d.effective {
+		p.logNoOp(st, hs)
 	}
 	return err
 }
 
-// forgettable reports whether a removed server can lose its disk without harm:
+// safeToWipe reports whether a removed server can lose its disk without harm:
 // its vote must not decide an election. That is so if each other server either
 // knows of the removal, or is behind by that one change only. Then a majority of
 // the old n voters and a majority of the other n-1 have a server in common that
@@ -184,8 +184,8 @@ func (p *player) wipe(st scenario.Step) error {
 // With a configuration that is older still, they need not have one. Random seed
 // 1017158 showed it: two servers of the first three elected a second leader. One
 // had an empty disk, and the other had been removed long before.
-func (h *host) forgettable() bool {
-	var newest server.Status
+func (h *host) safeToWipe() bool {
+	var latest server.Status
 	others := slices.DeleteFunc(slices.Clone(h.world.hosts), func(o *host) bool {
 		return o == h || o.group != h.group || o.left || o.spec.client
 	})
@@ -194,8 +194,8 @@ func (h *host) forgettable() bool {
 		if o.proc == nil || st == nil {
 			return false // what its disk holds is not known here
 		}
-		if st.ConfigIndex > newest.ConfigIndex {
-			newest = *st
+		if st.ConfigIndex > latest.ConfigIndex {
+			latest = *st
 		}
 	}
 	for _, o := range others {
@@ -204,7 +204,7 @@ func (h *host) forgettable() bool {
 			continue
 		}
 		c.Voters = slices.DeleteFunc(slices.Clone(c.Voters), func(v raft.Peer) bool { return v.ID == h.id })
-		if !sameVoters(c, newest.Config) {
+		if !sameVoters(c, latest.Config) {
 			return false
 		}
 	}
@@ -215,30 +215,30 @@ func sameVoters(a, b raft.Configuration) bool {
 	return len(a.Voters) == len(b.Voters) && !slices.ContainsFunc(a.Voters, func(v raft.Peer) bool { return !b.IsVoter(v.ID) })
 }
 
-func (p *player) setProgram(st scenario.Step) error {
+func (p *runner) setProgram(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
 	}
-	speech, ok := map[string]speech{"older": older, "newer": newer, "same": present}[st.Named["speaks"]]
+	version, ok := map[string]protocolVersion{"older": versionOlder, "newer": versionNewer, "same": versionCurrent}[st.Named["speaks"]]
 	if !ok {
 		return fmt.Errorf("it is: %s", st.Usage())
 	}
 	kind := fault.OldProgram
-	if speech == newer {
+	if version == versionNewer {
 		kind = fault.NewProgram
 	}
-	d := p.injectIf(speech != present, kind)
-	p.noteTroubles()
+	d := p.injectIf(version != versionCurrent, kind)
+	p.recordImpairments()
 	for _, h := range hs {
-		h.program = program{speech, d}
+		h.program = program{version, d}
 	}
 	return nil
 }
 
 // setClock changes clocks. Drift and offset take effect when the agent starts the
 // next time; a jump takes effect at once.
-func (p *player) setClock(st scenario.Step) error {
+func (p *runner) setClock(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
@@ -251,17 +251,17 @@ func (p *player) setClock(st scenario.Step) error {
 	if err != nil || jump < 0 {
 		return fmt.Errorf("jump=%s: a monotonic clock goes ahead only", st.Named["jump"])
 	}
-	drift, drifts := st.Named["drift"]
+	drift, hasDrift := st.Named["drift"]
 	n, err := strconv.ParseInt(drift, 10, 64)
-	if drifts && (err != nil || n < -fault.Million/2 || n > fault.Million) {
+	if hasDrift && (err != nil || n < -fault.Million/2 || n > fault.Million) {
 		return fmt.Errorf("drift=%q: not a number of millionths", drift)
 	}
 	for _, h := range hs {
-		if drifts {
-			h.skew.drift, h.skew.drifted = fault.PPM(n), p.inject(fault.Drift)
+		if hasDrift {
+			h.skew.drift, h.skew.driftCause = fault.PPM(n), p.inject(fault.Drift)
 		}
 		if offset != 0 {
-			h.skew.offset, h.skew.shifted = offset, p.inject(fault.Offset)
+			h.skew.offset, h.skew.offsetCause = offset, p.inject(fault.Offset)
 		}
 		if jump > 0 {
 			h.jump(jump, p.inject(fault.Jump))
@@ -276,7 +276,7 @@ func (h *host) jump(by time.Duration, d *injection) {
 		return
 	}
 	d.fire()
-	h.troubledAt = h.world.now
+	h.impairedAt = h.world.now
 	before := h.proc.now()
 	h.proc.jump(by)
 	if h.proc.now() == before+by {

@@ -8,7 +8,7 @@ import (
 	"praetor/sim/scenario"
 )
 
-func TestAFaultWithoutItsEffectIsReported(t *testing.T) {
+func TestFaultWithoutEffectIsReported(t *testing.T) {
 	w := newWorld(1, "", nil, false)
 	d := w.inject(fault.Drift)
 	if err := w.ledger.Verdict(); err != nil {
@@ -24,7 +24,7 @@ func TestAFaultWithoutItsEffectIsReported(t *testing.T) {
 	}
 }
 
-func TestAFaultIsCountedOnceHoweverOftenItHasAnEffect(t *testing.T) {
+func TestFaultIsCountedOnce(t *testing.T) {
 	w := newWorld(1, "", nil, false)
 	d := w.inject(fault.Cut)
 	for range 3 {
@@ -37,9 +37,9 @@ func TestAFaultIsCountedOnceHoweverOftenItHasAnEffect(t *testing.T) {
 	}
 }
 
-// TestAFaultAimedAtTheLeaderWaitsForOne: the step is older than the first
+// TestLeaderFaultWaitsForLeader: the step is older than the first
 // leader.
-func TestAFaultAimedAtTheLeaderWaitsForOne(t *testing.T) {
+func TestLeaderFaultWaitsForLeader(t *testing.T) {
 	sc, err := scenario.Parse("test", "servers 3 expect=3\nat 1ms crash leader\nwait 20s")
 	if err != nil {
 		t.Fatal(err)
@@ -58,10 +58,10 @@ func TestAFaultAimedAtTheLeaderWaitsForOne(t *testing.T) {
 	}
 }
 
-// TestAScenarioOfTheProgramDoesAllThatItSays: what a scenario of the program asks for
+// TestBuiltInScenarioMustFireAllFaults: what a scenario of the program asks for
 // and never does, it does not show. A random run may ask for what there is
 // nothing to do for.
-func TestAScenarioOfTheProgramDoesAllThatItSays(t *testing.T) {
+func TestBuiltInScenarioMustFireAllFaults(t *testing.T) {
 	for _, text := range []string{
 		"servers 1 bootstrap=1\nwait 1s\nkill n1\nkill n1\nrestart n1\n", // the second time it is down
 		"servers 1 bootstrap=1\nwait 1s\n",

@@ -14,25 +14,25 @@ import (
 	"praetor/swim"
 )
 
-// joining drives package join when an agent starts. It asks the hosts of its
+// joiner drives package join when an agent starts. It asks the hosts of its
 // configuration, and those that it knew before its restart.
 //
 // A strict run paces the requests as the agent does. Other runs ask all targets
 // without a stagger, so that their clusters form at once.
-type joining struct {
+type joiner struct {
 	targets []*host
 	round   join.Round
 	failed  bool // a request of this round
-	wait    time.Duration
+	backoff time.Duration
 	calls   int  // of next; a stagger is void after a later call
-	resting bool // between rounds, or after the last
+	idle    bool // between rounds, or after the last
 }
 
-// joinLast is the agent's default for the longest wait between rounds.
-const joinLast = 30 * time.Second
+// maxJoinBackoff is the agent's default for the longest wait between rounds.
+const maxJoinBackoff = 30 * time.Second
 
-// begin starts the first round.
-func (j *joining) begin(p *process) {
+// start starts the first round.
+func (j *joiner) start(p *process) {
 	j.targets = slices.Clone(p.host.spec.joins)
 	for _, h := range p.host.known {
 		if !slices.Contains(j.targets, h) {
@@ -42,48 +42,48 @@ func (j *joining) begin(p *process) {
 	j.startRound(p)
 }
 
-func (j *joining) startRound(p *process) {
-	j.round, j.failed, j.resting = join.Round{Targets: len(j.targets), Enough: len(j.targets)}, false, false
+func (j *joiner) startRound(p *process) {
+	j.round, j.failed, j.idle = join.Round{Targets: len(j.targets), Required: len(j.targets)}, false, false
 	if p.host.world.check.IsStrict() {
-		j.round.Enough = join.Enough(p.server != nil)
+		j.round.Required = join.RequiredJoins(p.server != nil)
 	}
 	j.next(p)
 }
 
 // next asks the next hosts, or ends the round.
-func (j *joining) next(p *process) {
-	if j.resting {
+func (j *joiner) next(p *process) {
+	if j.idle {
 		return
 	}
 	j.calls++
 	for i, ok := j.round.Next(); ok; i, ok = j.round.Next() {
 		p.core.Join(p.now(), j.targets[i].gossip)
 		if call := j.calls; p.host.world.check.IsStrict() {
-			p.later(join.Stagger, func() {
-				if j.calls == call && !j.resting {
+			p.after(join.Stagger, func() {
+				if j.calls == call && !j.idle {
 					j.next(p)
-					p.carryOut()
+					p.applyEffects()
 				}
 			})
 			break
 		}
 	}
-	if j.resting = j.round.Done(); !j.resting {
+	if j.idle = j.round.Done(); !j.idle {
 		return
 	}
 	if !j.failed && p.server != nil {
 		p.server.ReleaseBootstrap(p.now())
 	}
 	if j.round.Joined > 0 || !j.failed {
-		p.later(joinLast, func() { j.mend(p) })
+		p.after(maxJoinBackoff, func() { j.rejoinMissing(p) })
 		return
 	}
-	j.wait = join.Backoff(j.wait, joinLast)
-	p.later(j.wait, func() { j.startRound(p); p.carryOut() })
+	j.backoff = join.Backoff(j.backoff, maxJoinBackoff)
+	p.after(j.backoff, func() { j.startRound(p); p.applyEffects() })
 }
 
-// mend regularly asks the configured hosts that are missing from the members.
-func (j *joining) mend(p *process) {
+// rejoinMissing regularly asks the configured hosts that are missing from the members.
+func (j *joiner) rejoinMissing(p *process) {
 	var addrs []netip.AddrPort
 	for _, h := range p.host.spec.joins {
 		addrs = append(addrs, h.gossip)
@@ -91,25 +91,25 @@ func (j *joining) mend(p *process) {
 	for _, a := range join.Missing(p.core.Members(), addrs, nil) {
 		p.core.Join(p.now(), a)
 	}
-	p.carryOut()
-	p.later(joinLast, func() { j.mend(p) })
+	p.applyEffects()
+	p.after(maxJoinBackoff, func() { j.rejoinMissing(p) })
 }
 
-// take handles the results of joins.
-func (j *joining) take(p *process, results []swim.JoinResult) {
-	if j.resting || len(results) == 0 {
+// handleResults handles the results of joins.
+func (j *joiner) handleResults(p *process, results []swim.JoinResult) {
+	if j.idle || len(results) == 0 {
 		return // they mend, or a scenario asked for them
 	}
 	for _, r := range results {
-		j.round.Ended(r.Err == nil)
+		j.round.RecordResult(r.Err == nil)
 		j.failed = j.failed || r.Err != nil
 	}
-	p.later(0, func() { j.next(p); p.carryOut() })
+	p.after(0, func() { j.next(p); p.applyEffects() })
 }
 
-// remember saves on the host which other hosts the agent sees alive, for its next
+// saveKnownHosts saves on the host which other hosts the agent sees alive, for its next
 // start. If it sees none, the host keeps the old list.
-func (p *process) remember(ms []swim.Member) {
+func (p *process) saveKnownHosts(ms []swim.Member) {
 	var known []*host
 	for _, addr := range join.Known(ms, p.host.name) {
 		if h := p.host.world.hostAt(addr.Addr()); h != nil && h != p.host {
@@ -121,13 +121,13 @@ func (p *process) remember(ms []swim.Member) {
 	}
 }
 
-// servers is what an agent itself asks of the servers: where to put its services
+// catalogClient is what an agent itself asks of the servers: where to put its services
 // and checks, and what DNS shall answer. On a server it is a look into its own
 // state; a client asks over the network. done is called once, unless the process
 // ends before.
-type servers interface {
-	// known reports whether there is a server to ask.
-	known() bool
+type catalogClient interface {
+	// hasServer reports whether there is a server to ask.
+	hasServer() bool
 	// write puts a command into the log.
 	write(cmd []byte, done func(state.Result, error))
 	// registered finds what the catalog holds of a node, not stale.
@@ -138,23 +138,23 @@ type servers interface {
 }
 
 var (
-	_ servers = ownServer{}
-	_ servers = (*forwarder)(nil)
+	_ catalogClient = localServer{}
+	_ catalogClient = (*forwarder)(nil)
 )
 
-// ownServer is the cluster as a server sees it.
-type ownServer struct{ *process }
+// localServer is the cluster as a server sees it.
+type localServer struct{ *process }
 
-func (o ownServer) known() bool { return true }
+func (o localServer) hasServer() bool { return true }
 
-func (o ownServer) write(cmd []byte, done func(state.Result, error)) {
-	o.submit(cmd, func(a server.Answer) { done(a.Result, a.Err) })
+func (o localServer) write(cmd []byte, done func(state.Result, error)) {
+	o.submit(cmd, func(resp server.Response) { done(resp.Result, resp.Err) })
 }
 
-func (o ownServer) registered(node string, done func(local.View, error)) {
-	o.read(state.Default, func(a server.Answer) {
-		if a.Err != nil {
-			done(local.View{}, a.Err)
+func (o localServer) registered(node string, done func(local.View, error)) {
+	o.read(state.Default, func(resp server.Response) {
+		if resp.Err != nil {
+			done(local.View{}, resp.Err)
 			return
 		}
 		c := o.server.View().Catalog
@@ -164,49 +164,49 @@ func (o ownServer) registered(node string, done func(local.View, error)) {
 	})
 }
 
-func (o ownServer) node(name string, done func(*catalog.Node, error)) {
+func (o localServer) node(name string, done func(*catalog.Node, error)) {
 	n, _ := o.server.View().Catalog.Node(name, nil)
 	done(n, nil)
 }
 
-func (o ownServer) instances(service string, done func([]catalog.Instance, error)) {
-	is, _ := o.server.View().Catalog.Instances(service, nil)
-	done(is, nil)
+func (o localServer) instances(service string, done func([]catalog.Instance, error)) {
+	instances, _ := o.server.View().Catalog.Instances(service, nil)
+	done(instances, nil)
 }
 
-func (f *forwarder) known() bool { return len(f.list.Addrs()) > 0 }
+func (f *forwarder) hasServer() bool { return len(f.list.Addrs()) > 0 }
 
 func (f *forwarder) write(cmd []byte, done func(state.Result, error)) {
-	f.ask(request{name: "write", leader: true, data: cmd, serve: func(at *process, reply func(any, error)) {
-		ownServer{at}.write(cmd, func(r state.Result, err error) { reply(r, err) })
-	}}, decodeAnswer(done))
+	f.send(request{name: "write", needsLeader: true, data: cmd, serve: func(at *process, reply func(any, error)) {
+		localServer{at}.write(cmd, func(r state.Result, err error) { reply(r, err) })
+	}}, decodeResponse(done))
 }
 
 func (f *forwarder) registered(node string, done func(local.View, error)) {
-	f.ask(request{name: "registered " + node, reads: true, leader: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
-		ownServer{at}.registered(node, func(v local.View, err error) { reply(v, err) })
-	}}, decodeAnswer(done))
+	f.send(request{name: "registered " + node, readOnly: true, needsLeader: true, data: []byte(node), serve: func(at *process, reply func(any, error)) {
+		localServer{at}.registered(node, func(v local.View, err error) { reply(v, err) })
+	}}, decodeResponse(done))
 }
 
 func (f *forwarder) node(name string, done func(*catalog.Node, error)) {
-	f.ask(request{name: "node " + name, reads: true, data: []byte(name), serve: func(at *process, reply func(any, error)) {
-		ownServer{at}.node(name, func(n *catalog.Node, err error) { reply(n, err) })
-	}}, decodeAnswer(done))
+	f.send(request{name: "node " + name, readOnly: true, data: []byte(name), serve: func(at *process, reply func(any, error)) {
+		localServer{at}.node(name, func(n *catalog.Node, err error) { reply(n, err) })
+	}}, decodeResponse(done))
 }
 
 func (f *forwarder) instances(service string, done func([]catalog.Instance, error)) {
-	f.ask(request{name: "instances of " + service, reads: true, data: []byte(service), serve: func(at *process, reply func(any, error)) {
-		ownServer{at}.instances(service, func(is []catalog.Instance, err error) { reply(is, err) })
-	}}, decodeAnswer(done))
+	f.send(request{name: "instances of " + service, readOnly: true, data: []byte(service), serve: func(at *process, reply func(any, error)) {
+		localServer{at}.instances(service, func(instances []catalog.Instance, err error) { reply(instances, err) })
+	}}, decodeResponse(done))
 }
 
-// decodeAnswer takes an answer out of the form in which it travelled.
-func decodeAnswer[T any](done func(T, error)) func([]byte, error) {
+// decodeResponse takes an answer out of the form in which it travelled.
+func decodeResponse[T any](done func(T, error)) func([]byte, error) {
 	return func(b []byte, err error) {
-		var answer T
+		var resp T
 		if err == nil {
-			err = json.Unmarshal(b, &answer)
+			err = json.Unmarshal(b, &resp)
 		}
-		done(answer, err)
+		done(resp, err)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// TestEachOperationIsAStep: whatever a client does can be told on one line.
-func TestEachOperationIsAStep(t *testing.T) {
+// TestEachOperationHasAStep: whatever a client does can be told on one line.
+func TestEachOperationHasAStep(t *testing.T) {
 	const text = `
 servers 3 expect=3
 expect leader n1 within 5s
@@ -44,14 +44,14 @@ list b keys=b
 	}
 }
 
-// TestEveryKindOfOperationHappens: clients of the usual mix do all that there is.
-func TestEveryKindOfOperationHappens(t *testing.T) {
-	sc, err := scenario.Parse("mix", busy+"network delay=30ms\nwait 1s\ncrash all\nrestart all\nexpect leader within 10s\nwait 5s\nclients 1 stick=1 mix=put:1,watch:1\ncrash n2\nwait 5s\n")
+// TestDefaultMixCoversAllOperations: clients of the usual mix do all that there is.
+func TestDefaultMixCoversAllOperations(t *testing.T) {
+	sc, err := scenario.Parse("mix", busyCluster+"network delay=30ms\nwait 1s\ncrash all\nrestart all\nexpect leader within 10s\nwait 5s\nclients 1 stick=1 mix=put:1,watch:1\ncrash n2\nwait 5s\n")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &player{world: newWorld(1, "", nil, false), scenario: sc}
-	if err := p.play(); err != nil || p.failed != nil {
+	p := &runner{world: newWorld(1, "", nil, false), scenario: sc}
+	if err := p.runSteps(); err != nil || p.failed != nil {
 		t.Fatal(err, p.failed)
 	}
 	seen := map[string]int{}

@@ -14,15 +14,15 @@ import (
 // a field in linkFaults, and test that field in stops, dropsDatagram or dropsRequest.
 
 // linkActions maps the verbs of link faults to their actions.
-var linkActions = map[string]func(*player, scenario.Step) error{
-	"cut":       (*player).cut,
-	"isolate":   (*player).isolate,
-	"dark":      (*player).darken,
-	"firewall":  (*player).setFirewall,
-	"partition": (*player).partition,
-	"clog":      (*player).clog,
-	"flap":      (*player).flap,
-	"heal":      (*player).heal,
+var linkActions = map[string]func(*runner, scenario.Step) error{
+	"cut":       (*runner).cut,
+	"isolate":   (*runner).isolate,
+	"dark":      (*runner).isolateDatacenter,
+	"firewall":  (*runner).setFirewall,
+	"partition": (*runner).partition,
+	"clog":      (*runner).clog,
+	"flap":      (*runner).flap,
+	"heal":      (*runner).heal,
 }
 
 // linkFaults is the set of faults on one link. The zero value is a healthy link.
@@ -40,12 +40,12 @@ func (l *link) setFaults(f linkFaults) {
 	if f == old {
 		return
 	}
-	l.world.disturbed = l.world.now
-	l.from.noteTrouble()
-	l.to.noteTrouble()
+	l.world.disturbedAt = l.world.now
+	l.from.recordImpairment()
+	l.to.recordImpairment()
 	l.linkFaults = f
 	if f.cut != old.cut {
-		l.world.links(l)
+		l.world.recordLinkChange(l)
 	}
 }
 
@@ -53,27 +53,27 @@ func (l *link) setFaults(f linkFaults) {
 // opens it, and a clog expires by itself.
 func (l *link) heal() { l.setFaults(linkFaults{firewall: l.firewall, clog: l.clog}) }
 
-// mend ends the faults of a link.
-func (l *link) mend() {
-	own := lan
+// clearFaults ends the faults of a link.
+func (l *link) clearFaults() {
+	healthy := lanProfile
 	if l.leavesDatacenter() {
-		own = wide
+		healthy = wanProfile
 	}
 	l.clog, l.firewall = clog{}, firewall{}
-	l.own = &own
+	l.override = &healthy
 	l.heal()
 }
 
-// stops reports whether the link is cut. Call it only when something is about to
+// blocks reports whether the link is cut. Call it only when something is about to
 // cross the link: a cut then counts as effective.
-func (l *link) stops() bool {
+func (l *link) blocks() bool {
 	l.cut.effect()
 	return l.cut != nil
 }
 
 // dropsDatagram reports whether a fault drops a gossip datagram that is being sent.
 func (l *link) dropsDatagram(d *datagram) bool {
-	return l.stops() || !l.understood() || l.firewall.drops(d.port)
+	return l.blocks() || !l.keysMatch() || l.firewall.drops(d.port)
 }
 
 // dropsRequest reports whether a fault other than a cut drops a TCP request to a
@@ -90,29 +90,29 @@ func (l *link) clogged() (until time.Duration, ok bool) {
 	return l.clog.until, true
 }
 
-// silent reports whether no gossip comes through a link that the other side
+// blocksGossip reports whether no gossip comes through a link that the other side
 // understands.
-func (l *link) silent() bool {
-	return l.cut != nil || l.clog.until > l.world.now || l.from.key.number != l.to.key.number || l.from.program.speech == older
+func (l *link) blocksGossip() bool {
+	return l.cut != nil || l.clog.until > l.world.now || l.from.key.number != l.to.key.number || l.from.program.version == versionOlder
 }
 
 // sever cuts the link, unless it is cut already.
 func (l *link) sever(d *injection) {
 	d.fire()
 	if l.cut == nil {
-		l.set(d)
+		l.setCut(d)
 	}
 }
 
-// set cuts the link, or heals it if cut is nil.
-func (l *link) set(cut *injection) {
+// setCut cuts the link, or heals it if cut is nil.
+func (l *link) setCut(cut *injection) {
 	f := l.linkFaults
 	f.cut = cut
 	l.setFaults(f)
 }
 
 // cut severs the links between two sets of hosts.
-func (p *player) cut(st scenario.Step) error {
+func (p *runner) cut(st scenario.Step) error {
 	kind := fault.Cut
 	switch {
 	case st.Named["oneway"] == "1":
@@ -125,7 +125,7 @@ func (p *player) cut(st scenario.Step) error {
 }
 
 // isolate severs the links between some hosts and all others.
-func (p *player) isolate(st scenario.Step) error {
+func (p *runner) isolate(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
@@ -146,9 +146,9 @@ func (p *player) isolate(st scenario.Step) error {
 }
 
 // heal ends the cuts between two sets of hosts, those around one, or all cuts.
-func (p *player) heal(st scenario.Step) error {
+func (p *runner) heal(st scenario.Step) error {
 	if len(st.Args) == 0 {
-		p.healed++
+		p.healCount++
 		for _, a := range p.hosts {
 			for _, b := range p.hosts {
 				a.link(b).heal()
@@ -158,7 +158,7 @@ func (p *player) heal(st scenario.Step) error {
 	}
 	if len(st.Args) == 1 {
 		hs, err := p.hostsOf(st.Args[0])
-		p.around(hs, func(l *link, _ *injection) { l.heal() }, nil)
+		p.eachBoundaryLink(hs, func(l *link, _ *injection) { l.heal() }, nil)
 		return err
 	}
 	return p.eachLink(st, func(l *link) error { l.heal(); return nil })
@@ -166,7 +166,7 @@ func (p *player) heal(st scenario.Step) error {
 
 // eachLink calls do for the links from the first hosts to the second, and
 // unless the step says -> or oneway=1 also for the links back.
-func (p *player) eachLink(st scenario.Step, do func(*link) error) error {
+func (p *runner) eachLink(st scenario.Step, do func(*link) error) error {
 	word := st.Args[len(st.Args)-1]
 	from, err := p.hostsOf(st.Args[0])
 	if err != nil {
@@ -196,29 +196,29 @@ func (p *player) eachLink(st scenario.Step, do func(*link) error) error {
 }
 
 // flap cuts hosts off and heals them, in turn, for so long.
-func (p *player) flap(st scenario.Step) error {
+func (p *runner) flap(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
 	}
-	every, err := st.Duration("every", 3*time.Second)
-	if err != nil || every <= 0 {
+	interval, err := st.Duration("every", 3*time.Second)
+	if err != nil || interval <= 0 {
 		return fmt.Errorf("every=%s: not a time", st.Named["every"])
 	}
-	long, err := st.Duration("for", time.Minute)
+	duration, err := st.Duration("for", time.Minute)
 	if err != nil {
 		return err
 	}
 	d := p.inject(fault.Isolate)
-	for t := time.Duration(0); t < long; t += 2 * every {
-		p.after(t, func() { p.around(hs, (*link).sever, d) })
-		p.after(min(t+every, long), func() { p.around(hs, (*link).set, nil) })
+	for t := time.Duration(0); t < duration; t += 2 * interval {
+		p.after(t, func() { p.eachBoundaryLink(hs, (*link).sever, d) })
+		p.after(min(t+interval, duration), func() { p.eachBoundaryLink(hs, (*link).setCut, nil) })
 	}
 	return nil
 }
 
-// around does something to all links between some hosts and the others.
-func (p *player) around(hs []*host, do func(*link, *injection), d *injection) {
+// eachBoundaryLink does something to all links between some hosts and the others.
+func (p *runner) eachBoundaryLink(hs []*host, do func(*link, *injection), d *injection) {
 	for _, a := range hs {
 		for _, b := range p.hosts {
 			if !slices.Contains(hs, b) {
@@ -234,24 +234,24 @@ func (p *player) around(hs []*host, do func(*link, *injection), d *injection) {
 //	halves  a-b | c-d     ring  a-b     bridge  a-b-c-d-e, and c alone
 //	                            | |             knows both halves
 //	                            d-c
-func (p *player) partition(st scenario.Step) error {
+func (p *runner) partition(st scenario.Step) error {
 	hs := p.members()
-	p.draw("partition", st).Shuffle(len(hs), func(i, j int) { hs[i], hs[j] = hs[j], hs[i] })
+	p.stepRand("partition", st).Shuffle(len(hs), func(i, j int) { hs[i], hs[j] = hs[j], hs[i] })
 	n, half := len(hs), len(hs)/2
-	kind, apart := fault.Halves, func(i, j int) bool { return (i < half) != (j < half) }
+	kind, separated := fault.Halves, func(i, j int) bool { return (i < half) != (j < half) }
 	switch st.Args[0] {
 	case "halves":
 	case "ring":
-		kind, apart = fault.Ring, func(i, j int) bool { return (j-i+n)%n != 1 && (i-j+n)%n != 1 }
+		kind, separated = fault.Ring, func(i, j int) bool { return (j-i+n)%n != 1 && (i-j+n)%n != 1 }
 	case "bridge":
-		kind, apart = fault.Bridge, func(i, j int) bool { return i != half && j != half && (i < half) != (j < half) }
+		kind, separated = fault.Bridge, func(i, j int) bool { return i != half && j != half && (i < half) != (j < half) }
 	default:
 		return fmt.Errorf("it is: %s", st.Usage())
 	}
 	d := p.inject(kind)
 	for i, a := range hs {
 		for j, b := range hs {
-			if i != j && apart(i, j) {
+			if i != j && separated(i, j) {
 				a.link(b).sever(d)
 			}
 		}
@@ -266,30 +266,30 @@ type clog struct {
 	cause *injection
 }
 
-// longestClog is less than the timeout of a connection, so messages that wait in
+// maxClog is less than the timeout of a connection, so messages that wait in
 // a clogged link are late, not lost.
-const longestClog = 5 * time.Second
+const maxClog = 5 * time.Second
 
-func (p *player) clog(st scenario.Step) error {
-	how, err := st.Duration("for", time.Second)
-	if err != nil || how <= 0 || how > longestClog {
-		return fmt.Errorf("it lasts up to %v", longestClog)
+func (p *runner) clog(st scenario.Step) error {
+	duration, err := st.Duration("for", time.Second)
+	if err != nil || duration <= 0 || duration > maxClog {
+		return fmt.Errorf("it lasts up to %v", maxClog)
 	}
 	d := p.inject(fault.Clog)
 	return p.eachLink(st, func(l *link) error {
 		d.fire()
-		l.clog = clog{p.now + how, d}
+		l.clog = clog{p.now + duration, d}
 		return nil
 	})
 }
 
-// darken cuts a datacenter off from all others.
-func (p *player) darken(st scenario.Step) error {
+// isolateDatacenter cuts a datacenter off from all others.
+func (p *runner) isolateDatacenter(st scenario.Step) error {
 	dc := p.datacenterNamed(st.Args[0])
 	if dc == 0 {
 		return fmt.Errorf("it is: %s", st.Usage())
 	}
-	p.around(inGroup(slices.Clone(p.hosts), dc), (*link).sever, p.inject(fault.Dark))
+	p.eachBoundaryLink(inGroup(slices.Clone(p.hosts), dc), (*link).sever, p.inject(fault.Dark))
 	return nil
 }
 
@@ -309,7 +309,7 @@ func (f *firewall) drops(port uint16) bool {
 	return true
 }
 
-func (p *player) setFirewall(st scenario.Step) error {
+func (p *runner) setFirewall(st scenario.Step) error {
 	port, ok := map[string]uint16{"gossip": portWAN, "requests": portServer, "nothing": 0}[st.Named["drops"]]
 	if !ok || p.datacenterNamed(st.Args[0]) == 0 || p.datacenterNamed(st.Args[1]) == 0 {
 		return fmt.Errorf("it is: %s", st.Usage())

@@ -6,7 +6,7 @@ import (
 	"praetor/sim/scenario"
 )
 
-func TestAScenarioMayReadTheKeyOfALock(t *testing.T) {
+func TestScenarioCanReadLockKey(t *testing.T) {
 	s, err := scenario.Parse("read", "servers 1\nwait 5s\nsession ann on=n1\nacquire job ann\nget job\nlist j\nquiet 60s\n")
 	if err != nil {
 		t.Fatal(err)

@@ -18,42 +18,42 @@ import (
 
 // resolution is one question to the DNS of an agent. A dns.Handler asks its
 // Source and waits for the answer, but a simulation with one goroutine cannot
-// wait. So the first attempt fails with errMissing, the missing data is looked
+// wait. So the first attempt fails with errNotFetched, the missing data is looked
 // up, and the handler is asked again with the same random numbers.
 type resolution struct {
 	proc    *process
 	seed    uint64
 	service string
-	known   map[string]found
+	fetched map[string]fetchResult
 	missing string // the first thing that the handler did not find
 	done    func(check.Answer)
 }
 
-// found is the result of a look-up.
-type found struct {
+// fetchResult is the result of a look-up.
+type fetchResult struct {
 	value any
 	err   error
 }
 
-// errMissing ends an attempt that misses something.
-var errMissing = errors.New("not looked up yet")
+// errNotFetched ends an attempt that misses something.
+var errNotFetched = errors.New("not looked up yet")
 
-// dnsTime bounds one question, as in the real agent.
-var dnsTime = dns.DefaultLimits().Time
+// dnsTimeout bounds one question, as in the real agent.
+var dnsTimeout = dns.DefaultLimits().Time
 
 // lookUp asks the agent of a host for the instances of a service, as the apps
 // on it do: over the loopback, which loses nothing. done is called once, unless
 // the agent ends before.
 func (p *process) lookUp(service string, done func(check.Answer)) {
-	r := &resolution{proc: p, seed: p.host.rand.Uint64(), service: service, known: map[string]found{}}
-	ended := false
+	r := &resolution{proc: p, seed: p.host.rand.Uint64(), service: service, fetched: map[string]fetchResult{}}
+	finished := false
 	r.done = func(a check.Answer) {
-		if !ended {
-			ended = true
+		if !finished {
+			finished = true
 			done(a)
 		}
 	}
-	p.later(dnsTime, func() { r.done(check.Answer{Err: dns.ErrServerFailure}) })
+	p.after(dnsTimeout, func() { r.done(check.Answer{Err: dns.ErrServerFailure}) })
 	r.attempt()
 }
 
@@ -69,7 +69,7 @@ func (r *resolution) attempt() {
 		for i := range places {
 			places[i].Node = r.proc.host.world.nodeOf(places[i].Node)
 		}
-		if f := r.known["service "+r.service]; f.err != nil && err == nil {
+		if f := r.fetched["service "+r.service]; f.err != nil && err == nil {
 			r.proc.host.world.Fail(check.RuleDNSCatalog, []string{r.proc.host.name}, "%s: the catalog could not be read (%v), and DNS does not say so", r.service, f.err)
 		}
 		slices.SortFunc(places, check.ComparePlaces)
@@ -77,36 +77,36 @@ func (r *resolution) attempt() {
 	}
 }
 
-// find returns what is known, or begins to look it up.
-func find[T any](r *resolution, what string, look func(done func(T, error))) (value T, err error) {
-	if f, ok := r.known[what]; ok {
+// getOrFetch returns what is known, or begins to look it up.
+func getOrFetch[T any](r *resolution, key string, fetch func(done func(T, error))) (value T, err error) {
+	if f, ok := r.fetched[key]; ok {
 		value, _ = f.value.(T)
 		return value, f.err
 	}
 	if r.missing == "" {
-		r.missing = what
-		r.proc.later(0, func() {
-			look(func(v T, err error) {
+		r.missing = key
+		r.proc.after(0, func() {
+			fetch(func(v T, err error) {
 				if r.proc.alive() {
-					r.known[what] = found{v, err}
+					r.fetched[key] = fetchResult{v, err}
 					r.attempt()
 				}
 			})
 		})
 	}
-	return value, errMissing
+	return value, errNotFetched
 }
 
 var _ dns.Source = (*resolution)(nil)
 
 // Node implements dns.Source.
 func (r *resolution) Node(_ context.Context, _, name string) (*catalog.Node, error) {
-	return find(r, "node "+name, func(done func(*catalog.Node, error)) { r.proc.keeper.servers.node(name, done) })
+	return getOrFetch(r, "node "+name, func(done func(*catalog.Node, error)) { r.proc.registry.servers.node(name, done) })
 }
 
 // Service implements dns.Source.
 func (r *resolution) Service(_ context.Context, _, name string) ([]catalog.Instance, error) {
-	return find(r, "service "+name, func(done func([]catalog.Instance, error)) { r.proc.keeper.servers.instances(name, done) })
+	return getOrFetch(r, "service "+name, func(done func([]catalog.Instance, error)) { r.proc.registry.servers.instances(name, done) })
 }
 
 // ByAddress implements dns.Source. Nobody here asks for names of addresses.
@@ -134,24 +134,24 @@ func (w *world) serviceNames() []string {
 	return slices.Compact(names)
 }
 
-// resolved is the end of a look-up, for the trace.
-type resolved struct {
+// lookupResult is the end of a look-up, for the trace.
+type lookupResult struct {
 	service string
 	check.Answer
 }
 
-func (r resolved) String() string { return fmt.Sprintf("dns: %s: %v", r.service, r.Answer) }
+func (r lookupResult) String() string { return fmt.Sprintf("dns: %s: %v", r.service, r.Answer) }
 
-func (r resolved) Mix(t workload.Hash) { t.Text(r.String()) }
+func (r lookupResult) Mix(t workload.Hash) { t.Text(r.String()) }
 
 // resolve looks a service up, and checks the answer.
 func (w *world) resolve(h *host, service string, done func(check.Answer)) {
-	begin := w.now
+	start := w.now
 	done = w.recordLookup(h, service, done)
 	h.proc.lookUp(service, func(a check.Answer) {
 		w.counts.Lookups++
-		w.note(h.name, resolved{service, a})
-		w.check.Discovery.LookedUp(h, service, begin, a)
+		w.logVerbose(h.name, lookupResult{service, a})
+		w.check.Discovery.LookedUp(h, service, start, a)
 		done(a)
 	})
 }
@@ -159,42 +159,42 @@ func (w *world) resolve(h *host, service string, done func(check.Answer)) {
 // execute executes a prepared query at an agent, as the API does, and holds the answer
 // against the rules. done is called once, unless a client agent ends before.
 func (w *world) execute(h *host, name string, rng *rand.Rand, done func(check.Answer)) {
-	if f, ok := h.proc.keeper.servers.(*forwarder); ok {
+	if f, ok := h.proc.registry.servers.(*forwarder); ok {
 		f.execute(name, rng, done)
 		return
 	}
-	begin, p := w.now, h.proc
-	end := func(a check.Answer) {
-		w.note(h.name, resolved{"query " + name, a})
+	start, p := w.now, h.proc
+	finish := func(a check.Answer) {
+		w.logVerbose(h.name, lookupResult{"query " + name, a})
 		done(a)
 	}
-	p.read(state.Default, func(ans server.Answer) {
-		if ans.Err != nil {
-			end(check.Answer{Err: ans.Err})
+	p.read(state.Default, func(resp server.Response) {
+		if resp.Err != nil {
+			finish(check.Answer{Err: resp.Err})
 			return
 		}
 		v := p.server.View()
 		q, _, err := v.Catalog.Resolve(name, nil)
 		if err != nil {
 			w.check.Discovery.Bound(h, v)
-			end(check.Answer{Err: err})
+			finish(check.Answer{Err: err})
 			return
 		}
-		p.answerQuery(v, q, rng, func(e catalog.Execution) {
-			here := check.Answer{}
+		p.runQuery(v, q, rng, func(e catalog.Execution) {
+			localResult := check.Answer{}
 			if e.Datacenter == "" {
-				here = placesOf(e.Instances)
+				localResult = toAnswer(e.Instances)
 			}
-			w.check.Discovery.Executed(h, v, q, begin, here)
+			w.check.Discovery.Executed(h, v, q, start, localResult)
 			w.check.Discovery.Bound(h, v)
-			end(placesOf(e.Instances))
+			finish(toAnswer(e.Instances))
 		})
 	})
 }
 
-// placesOf returns instances as the answer to a client.
-func placesOf(is []catalog.Instance) (a check.Answer) {
-	for _, i := range is {
+// toAnswer returns instances as the answer to a client.
+func toAnswer(instances []catalog.Instance) (a check.Answer) {
+	for _, i := range instances {
 		a.Places = append(a.Places, dns.Place{Node: i.Node.Node, Port: uint16(i.Service.Port)})
 	}
 	slices.SortFunc(a.Places, check.ComparePlaces)

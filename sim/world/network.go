@@ -13,25 +13,25 @@ import (
 // profile describes the quality of a link: its delay, its bandwidth and how often
 // packets are lost or damaged.
 type profile struct {
-	delay     time.Duration                 // the shortest time that a packet takes
-	jitter    time.Duration                 // a random extra time of up to this, so datagrams overtake each other
-	bandwidth int64                         // bytes a second; 0: no limit
-	rates     [fault.NetworkRates]fault.PPM // the probability of each fault, for each packet
-	late      *injection                    // the step that made the link slower than a LAN, or nil
-	slow      *injection                    // the step that limited its bandwidth, or nil
+	delay          time.Duration                 // the shortest time that a packet takes
+	jitter         time.Duration                 // a random extra time of up to this, so datagrams overtake each other
+	bandwidth      int64                         // bytes a second; 0: no limit
+	rates          [fault.NetworkRates]fault.PPM // the probability of each fault, for each packet
+	delayCause     *injection                    // the step that made the link slower than a LAN, or nil
+	bandwidthCause *injection                    // the step that limited its bandwidth, or nil
 }
 
-// lan is the profile of a good local network.
-var lan = profile{delay: 300 * time.Microsecond, jitter: 400 * time.Microsecond}
+// lanProfile is the profile of a good local network.
+var lanProfile = profile{delay: 300 * time.Microsecond, jitter: 400 * time.Microsecond}
 
-// wide is the profile of a good network between two datacenters.
-var wide = profile{delay: 20 * time.Millisecond, jitter: 2 * time.Millisecond}
+// wanProfile is the profile of a good network between two datacenters.
+var wanProfile = profile{delay: 20 * time.Millisecond, jitter: 2 * time.Millisecond}
 
 // SlowerLAN returns the step that makes all links take the given percentage of
 // the time that a good local network takes.
 func SlowerLAN(percent int) string {
 	p := time.Duration(percent)
-	return fmt.Sprintf("network delay=%v jitter=%v", lan.delay*p/100, lan.jitter*p/100)
+	return fmt.Sprintf("network delay=%v jitter=%v", lanProfile.delay*p/100, lanProfile.jitter*p/100)
 }
 
 // slowerThan reports whether a packet may take longer than with profile o.
@@ -46,31 +46,31 @@ type network struct {
 // link carries packets from one host to another, in this direction only.
 type link struct {
 	linkFaults
-	world    *world
-	from, to *host
-	own      *profile        // nil: the network's profile applies
-	distance time.Duration   // the delay that the topology adds
-	planned  []*plannedFault // faults for single packets that have not been sent yet
-	wire     wire
-	rand     *rand.Rand // for the latency of connections
-	loose    *rand.Rand // for the latency of datagrams, so that one more of them changes no connection
-	streams  faultStreams
+	world        *world
+	from, to     *host
+	override     *profile        // nil: the network's profile applies
+	distance     time.Duration   // the delay that the topology adds
+	planned      []*plannedFault // faults for single packets that have not been sent yet
+	wire         wire
+	rand         *rand.Rand // for the latency of connections
+	datagramRand *rand.Rand // for the latency of datagrams, so that one more of them changes no connection
+	streams      faultStreams
 }
 
 // wire is the state that earlier packets left on a link.
 type wire struct {
-	free   time.Duration // when the packets that wait for bandwidth will have been sent
-	bursts bool          // a burst of losses is under way
-	lost   int           // packets lost in this burst
-	sent   uint64        // number of datagrams sent
-	newest uint64        // the highest number of a datagram that arrived
+	freeAt     time.Duration // when the packets that wait for bandwidth will have been sent
+	inBurst    bool          // a burst of losses is under way
+	lost       int           // packets lost in this burst
+	sent       uint64        // number of datagrams sent
+	maxArrived uint64        // the highest number of a datagram that arrived
 }
 
 func newLink(from, to *host) *link {
 	w, name := from.world, "link "+from.name+" "+to.name
-	l := &link{world: w, from: from, to: to, distance: w.net.topology.between(from, to), rand: kernel.Stream(w.seed, name), loose: kernel.Stream(w.seed, name+" datagrams"), streams: faultStreams{name: name}}
+	l := &link{world: w, from: from, to: to, distance: w.net.topology.between(from, to), rand: kernel.Stream(w.seed, name), datagramRand: kernel.Stream(w.seed, name+" datagrams"), streams: faultStreams{name: name}}
 	if l.leavesDatacenter() {
-		l.own = &wide
+		l.override = &wanProfile
 	}
 	return l
 }
@@ -81,86 +81,86 @@ func (l *link) leavesDatacenter() bool {
 }
 
 func (l *link) profile() *profile {
-	if l.own != nil {
-		return l.own
+	if l.override != nil {
+		return l.override
 	}
 	return &l.world.net.base
 }
 
-// strikes draws whether a fault strikes a packet.
-func (l *link) strikes(f fault.Kind) bool { return l.streams.strikes(l.world, f, l.profile().rates[f]) }
+// roll draws whether a fault strikes a packet.
+func (l *link) roll(f fault.Kind) bool { return l.streams.roll(l.world, f, l.profile().rates[f]) }
 
 // How late a packet is that was held back or had to queue in a router. Queueing
 // delays have a heavy tail: each doubling is half as likely as the one before.
 const (
-	holdLeast   = 2 * time.Millisecond
-	holdWidth   = 1500 * time.Millisecond // for a datagram
-	holdStream  = 30 * time.Millisecond   // for a TCP packet, which delays all packets behind it
-	tailLeast   = 20 * time.Millisecond
-	tailDoubles = 7 // at most, which makes 2.56 s
+	minReorderDelay      = 2 * time.Millisecond
+	datagramReorderRange = 1500 * time.Millisecond // for a datagram
+	streamReorderRange   = 30 * time.Millisecond   // for a TCP packet, which delays all packets behind it
+	minTailDelay         = 20 * time.Millisecond
+	maxTailDoublings     = 7 // at most, which makes 2.56 s
 )
 
 // latency draws how long a packet of the given size takes.
-func (l *link) latency(size int) time.Duration { return l.tail() + l.regular(l.rand, size) }
+func (l *link) latency(size int) time.Duration { return l.tailDelay() + l.baseLatency(l.rand, size) }
 
-// regular draws from r how long a packet takes if no fault strikes it.
-func (l *link) regular(r *rand.Rand, size int) time.Duration {
+// baseLatency draws from r how long a packet takes if no fault strikes it.
+func (l *link) baseLatency(r *rand.Rand, size int) time.Duration {
 	p := l.profile()
 	d := kernel.Uniform(r, p.delay, p.jitter)
-	if d > lan.delay+lan.jitter {
-		p.late.effect()
+	if d > lanProfile.delay+lanProfile.jitter {
+		p.delayCause.effect()
 	}
-	return d + l.distance + l.queueing(size)
+	return d + l.distance + l.bandwidthDelay(size)
 }
 
-// tail draws how long a packet queues in a router: mostly 0.
-func (l *link) tail() time.Duration {
-	if !l.strikes(fault.Tail) {
+// tailDelay draws how long a packet queues in a router: mostly 0.
+func (l *link) tailDelay() time.Duration {
+	if !l.roll(fault.Tail) {
 		return 0
 	}
 	l.world.ledger.Effect(fault.Tail)
-	return tailLeast << min(bits.TrailingZeros64(l.streams.of(l.world, fault.Tail).Uint64()), tailDoubles)
+	return minTailDelay << min(bits.TrailingZeros64(l.streams.stream(l.world, fault.Tail).Uint64()), maxTailDoublings)
 }
 
-// queueing returns how long it takes to send a packet, and those that wait before
+// bandwidthDelay returns how long it takes to send a packet, and those that wait before
 // it, with the link's bandwidth.
-func (l *link) queueing(size int) time.Duration {
+func (l *link) bandwidthDelay(size int) time.Duration {
 	p := l.profile()
 	if p.bandwidth == 0 {
 		return 0
 	}
 	now := l.world.now
-	l.wire.free = max(l.wire.free, now) + time.Duration(int64(size)*int64(time.Second)/p.bandwidth)
-	if l.wire.free-now > time.Millisecond {
-		p.slow.effect()
+	l.wire.freeAt = max(l.wire.freeAt, now) + time.Duration(int64(size)*int64(time.Second)/p.bandwidth)
+	if l.wire.freeAt-now > time.Millisecond {
+		p.bandwidthCause.effect()
 	}
-	return l.wire.free - now
+	return l.wire.freeAt - now
 }
 
-// longestBurst is the largest number of packets that a burst loses. The average
+// maxLossBurst is the largest number of packets that a burst loses. The average
 // is a quarter of it.
-const longestBurst = 32
+const maxLossBurst = 32
 
-// loses draws whether a packet is lost, either alone or in a burst. Real links
+// rollLoss draws whether a packet is lost, either alone or in a burst. Real links
 // lose packets in bursts: one loss makes the next more likely (Gilbert, "Capacity
 // of a Burst-Noise Channel", 1960).
-func (l *link) loses() bool {
-	lost := l.strikes(fault.Loss)
+func (l *link) rollLoss() bool {
+	lost := l.roll(fault.Loss)
 	if lost && l.to.proc != nil {
 		l.world.ledger.Effect(fault.Loss)
 	}
 	w := &l.wire
-	if !w.bursts && l.strikes(fault.Burst) {
-		w.bursts, w.lost = true, 0
+	if !w.inBurst && l.roll(fault.Burst) {
+		w.inBurst, w.lost = true, 0
 	}
-	if !w.bursts {
+	if !w.inBurst {
 		return lost
 	}
 	if w.lost++; w.lost == 2 {
 		l.world.ledger.Effect(fault.Burst)
 	}
-	if w.lost >= longestBurst || l.streams.of(l.world, fault.Burst).IntN(longestBurst/4) == 0 {
-		w.bursts = false
+	if w.lost >= maxLossBurst || l.streams.stream(l.world, fault.Burst).IntN(maxLossBurst/4) == 0 {
+		w.inBurst = false
 	}
 	return true
 }
@@ -175,22 +175,22 @@ const retransmitAfter = 200 * time.Millisecond
 func (l *link) reliableLatency(kind string, size int) time.Duration {
 	s := l.takePlanned(kind)
 	if s.lost {
-		s.late += retransmitAfter
+		s.delay += retransmitAfter
 	}
-	s = packetFault{late: s.late + l.tail() + l.retransmission()}
-	if l.strikes(fault.Reorder) {
-		s.late += l.held(holdStream)
+	s = packetFault{delay: s.delay + l.tailDelay() + l.retransmitDelay()}
+	if l.roll(fault.Reorder) {
+		s.delay += l.reorderDelay(streamReorderRange)
 	}
-	l.note(kind, s)
-	return l.regular(l.rand, size) + s.late
+	l.logPacket(kind, s)
+	return l.baseLatency(l.rand, size) + s.delay
 }
 
-// retransmission draws the delay that TCP's retransmissions of a packet cause.
-func (l *link) retransmission() (d time.Duration) {
+// retransmitDelay draws the delay that TCP's retransmissions of a packet cause.
+func (l *link) retransmitDelay() (d time.Duration) {
 	wait := retransmitAfter
 	for range 6 {
-		lost := l.loses()
-		if l.strikes(fault.Flip) {
+		lost := l.rollLoss()
+		if l.roll(fault.Flip) {
 			lost = true
 			l.world.ledger.Effect(fault.Flip)
 		}
@@ -203,9 +203,9 @@ func (l *link) retransmission() (d time.Duration) {
 	return d
 }
 
-// held draws how long a packet is held back, so that others overtake it.
-func (l *link) held(width time.Duration) time.Duration {
-	return kernel.Uniform(l.streams.of(l.world, fault.Reorder), holdLeast, width)
+// reorderDelay draws how long a packet is held back, so that others overtake it.
+func (l *link) reorderDelay(width time.Duration) time.Duration {
+	return kernel.Uniform(l.streams.stream(l.world, fault.Reorder), minReorderDelay, width)
 }
 
 // fifo is a queue that reuses its memory. A slice that is cut at the front would

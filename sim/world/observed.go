@@ -24,20 +24,20 @@ var (
 
 func (w *world) Now() time.Duration            { return w.now }
 func (w *world) Hosts() []check.Host           { return w.observed }
-func (w *world) Disturbed() time.Duration      { return w.disturbed }
-func (w *world) Expelled(node string) bool     { return slices.Contains(w.expelled, node) }
+func (w *world) Disturbed() time.Duration      { return w.disturbedAt }
+func (w *world) Expelled(node string) bool     { return slices.Contains(w.deregistered, node) }
 func (w *world) At(t time.Duration, do func()) { w.at(t, do) }
 func (w *world) Failed() bool                  { return w.failed != nil }
 
 // Early implements check.World. Once a step "progress" has passed, it is never early:
 // that has waited for all of it.
-func (w *world) Early(rule *check.Rule, needs time.Duration) bool {
-	if w.quietFor == 0 || w.settled || needs <= w.quietFor {
+func (w *world) Early(rule *check.Rule, required time.Duration) bool {
+	if w.quietFor == 0 || w.progressPassed || required <= w.quietFor {
 		return false
 	}
-	if !slices.Contains(w.early, rule.Name) {
-		w.early = append(w.early, rule.Name)
-		w.say("--", "not judged: %s: needs quiet %v", rule.Name, needs)
+	if !slices.Contains(w.uncheckedRules, rule.Name) {
+		w.uncheckedRules = append(w.uncheckedRules, rule.Name)
+		w.logf("--", "not judged: %s: needs quiet %v", rule.Name, required)
 	}
 	return true
 }
@@ -48,11 +48,11 @@ func (h *host) ID() raft.NodeID         { return h.id }
 func (h *host) Group() int              { return h.group }
 func (h *host) Pool() int               { return h.pool }
 func (h *host) SnapshotEvery() int      { return h.spec.snapshot }
-func (h *host) Starts() int             { return h.life }
-func (h *host) Changed() time.Duration  { return h.changed }
+func (h *host) Starts() int             { return h.generation }
+func (h *host) Changed() time.Duration  { return h.changedAt }
 func (h *host) Leaving() bool           { return h.leaving }
 func (h *host) Left() bool              { return h.left }
-func (h *host) Returned() time.Duration { return h.gone }
+func (h *host) Returned() time.Duration { return h.returnedAt }
 func (h *host) Demoted() bool           { return h.demoted }
 
 // Datacenter implements check.Host.
@@ -77,25 +77,25 @@ func (h *host) Agent() check.Agent {
 }
 
 func (h *host) TroubledAt() time.Duration {
-	h.noteTrouble()
-	return max(h.troubledAt, h.changed)
+	h.recordImpairment()
+	return max(h.impairedAt, h.changedAt)
 }
 
 func (h *host) Instances() []check.Instance {
 	list := make([]check.Instance, len(h.apps))
 	for i, a := range h.apps {
 		list[i] = check.Instance{
-			Host: h, Definition: a.def, Status: a.status, Silent: a.silent, Since: a.since, Registered: a.known,
-			Maintained: h.maintained[""] || h.maintained[a.def.Spec.ID],
+			Host: h, Definition: a.def, Status: a.status, Silent: a.silent, Since: a.since, Registered: a.registeredAt,
+			Maintained: h.inMaintenance[""] || h.inMaintenance[a.def.Spec.ID],
 		}
 	}
 	return list
 }
 
 func (p *process) Host() check.Host                       { return p.host }
-func (p *process) Life() int                              { return p.life }
+func (p *process) Life() int                              { return p.generation }
 func (p *process) Now() time.Duration                     { return p.now() }
-func (p *process) Asleep() bool                           { return p.cpu != nil && p.cpu.asleep != nil }
+func (p *process) Asleep() bool                           { return p.cpu != nil && p.cpu.suspended != nil }
 func (p *process) Self() swim.Member                      { return p.core.Self() }
 func (p *process) Member(name string) (swim.Member, bool) { return p.core.Member(name) }
 func (p *process) Abroad(name string) (swim.Member, bool) { return p.wan.core.Member(name) }
@@ -104,9 +104,9 @@ func (p *process) LiveMembers() int                       { return p.core.Alive(
 func (p *process) GossipStats() swim.Stats                { return p.core.Stats() }
 func (p *process) Gossip() *swim.Config                   { return &p.gossip }
 func (p *process) Ticks() bool                            { return p.ticking }
-func (p *process) Services() []local.ServiceState         { return p.keeper.state.Services() }
-func (p *process) Checks() []local.CheckState             { return p.keeper.state.Checks() }
-func (p *process) Later(d time.Duration, do func())       { p.later(d, do) }
+func (p *process) Services() []local.ServiceState         { return p.registry.state.Services() }
+func (p *process) Checks() []local.CheckState             { return p.registry.state.Checks() }
+func (p *process) Later(d time.Duration, do func())       { p.after(d, do) }
 
 func (p *process) Server() check.Server {
 	if p.server == nil {
@@ -116,14 +116,14 @@ func (p *process) Server() check.Server {
 }
 
 func (p *process) Waits(id server.RequestID) bool {
-	_, waits := p.waiting[id]
+	_, waits := p.pending[id]
 	return waits
 }
 
 func (p *process) Watches(do func(op *history.Op, seen uint64)) {
 	for _, t := range p.watches {
 		if t.waiter != nil && !t.waiter.Fired() {
-			do(t.op, t.seen)
+			do(t.op, t.lastIndex)
 		}
 	}
 }
@@ -131,68 +131,68 @@ func (p *process) Watches(do func(op *history.Op, seen uint64)) {
 // What follows knows how well the hosts and the network are. Some rules hold
 // only while nothing is wrong, or for members that are not in trouble.
 
-// troubled reports whether an agent runs, but cannot take its part in gossip as
+// impaired reports whether an agent runs, but cannot take its part in gossip as
 // others do: it stands still or is slow, is cut off from half of the others, or
 // is configured to have less patience with them.
-func (h *host) troubled() bool {
+func (h *host) impaired() bool {
 	p := h.proc
 	if p == nil {
 		return false
 	}
-	if p.cpu != nil && (p.cpu.stopped != nil || p.cpu.cost > 0) || p.hurry > 1 {
+	if p.cpu != nil && (p.cpu.paused != nil || p.cpu.cost > 0) || p.gossipSpeedup > 1 {
 		return true
 	}
-	others, apart := 0, 0
-	for _, o := range h.world.up() {
+	others, unreachable := 0, 0
+	for _, o := range h.world.runningAgents() {
 		if o == h || o.pool != h.pool {
 			continue
 		}
-		if others++; h.link(o).silent() || o.link(h).silent() {
-			apart++
+		if others++; h.link(o).blocksGossip() || o.link(h).blocksGossip() {
+			unreachable++
 		}
 	}
-	return apart > 0 && 2*apart >= others
+	return unreachable > 0 && 2*unreachable >= others
 }
 
-// noteTrouble notes that a host is in trouble, if it is. It is called before
+// recordImpairment notes that a host is in trouble, if it is. It is called before
 // that may end.
-func (h *host) noteTrouble() {
-	if h.troubled() {
-		h.troubledAt = h.world.now
+func (h *host) recordImpairment() {
+	if h.impaired() {
+		h.impairedAt = h.world.now
 	}
 }
 
-// noteTroubles does that for all hosts, before what they say to each other may be
+// recordImpairments does that for all hosts, before what they say to each other may be
 // understood again.
-func (w *world) noteTroubles() {
+func (w *world) recordImpairments() {
 	for _, h := range w.hosts {
-		h.noteTrouble()
+		h.recordImpairment()
 	}
 }
 
 // everyLink reports whether all links within datacenters are as good as somebody asks.
-func (w *world) everyLink(good func(*profile) bool) bool {
+func (w *world) everyLink(ok func(*profile) bool) bool {
 	for _, h := range w.hosts {
 		for _, l := range h.links {
-			if l != nil && !l.leavesDatacenter() && (l.own != nil && !good(l.own) || l.distance > 100*time.Millisecond) {
+			if l != nil && !l.leavesDatacenter() && (l.override != nil && !ok(l.override) || l.distance > 100*time.Millisecond) {
 				return false
 			}
 		}
 	}
-	return good(&w.net.base)
+	return ok(&w.net.base)
 }
 
 // Clear implements check.World.
-func (w *world) Clear() bool { return w.everyLink((*profile).clear) }
+func (w *world) Clear() bool { return w.everyLink((*profile).isFaultFree) }
 
-func (f *profile) clear() bool {
+func (f *profile) isFaultFree() bool {
 	return f.rates == [fault.NetworkRates]fault.PPM{} && f.bandwidth == 0 && f.delay+f.jitter < 100*time.Millisecond
 }
 
 // Fair implements check.World. Gossip is made for such a network.
-func (w *world) Fair() bool { return w.everyLink((*profile).fair) }
+func (w *world) Fair() bool { return w.everyLink((*profile).isFair) }
 
-func (f *profile) fair() bool {
+func (f *profile) isFair() bool {
 	for _, r := range fault.NetworkLimits {
 		if f.rates[r.Kind] > fault.PPM(r.Percent*fault.Million/100) {
 			return false
@@ -203,17 +203,17 @@ func (f *profile) fair() bool {
 
 // Calm implements check.World.
 func (w *world) Calm() bool {
-	if w.net.base.rough() {
-		w.disturbed = w.now
+	if w.net.base.isUnreliable() {
+		w.disturbedAt = w.now
 	}
-	return w.now-w.disturbed > check.BoundCalm && slices.ContainsFunc(w.live(), func(h *host) bool { return h.proc.server.Status().Leading })
+	return w.now-w.disturbedAt > check.BoundCalm && slices.ContainsFunc(w.runningServers(), func(h *host) bool { return h.proc.server.Status().Leading })
 }
 
 // maxCalmLoss is how much a network may lose that still counts as calm.
 const maxCalmLoss = fault.Million / 50
 
-// rough reports whether a link is too bad for what a calm world promises.
-func (f *profile) rough() bool {
+// isUnreliable reports whether a link is too bad for what a calm world promises.
+func (f *profile) isUnreliable() bool {
 	r := &f.rates
 	return r[fault.Loss]+r[fault.Flip] > maxCalmLoss || r[fault.Burst]+r[fault.Tail]+r[fault.Garble]+r[fault.Reset] > 0
 }

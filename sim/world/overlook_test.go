@@ -7,7 +7,7 @@ import (
 	"praetor/sim/scenario"
 )
 
-const twoTruths = `servers 3 expect=3
+const splitBrain = `servers 3 expect=3
 expect leader n1 within 3s
 expect members 3 alive within 3s
 clock n2,n3 drift=1000000
@@ -22,10 +22,10 @@ isolate n1
 wait 1s
 `
 
-func TestAnOverlookedRuleLetsTheNextOneSpeak(t *testing.T) {
-	for _, c := range []struct{ text, broken string }{
-		{twoTruths, "nobody else leads while a lease runs"},
-		{"overlook nobody else leads while a lease runs\n" + twoTruths, "reads are linearizable"},
+func TestOverlookExposesNextViolation(t *testing.T) {
+	for _, c := range []struct{ text, wantRule string }{
+		{splitBrain, "nobody else leads while a lease runs"},
+		{"overlook nobody else leads while a lease runs\n" + splitBrain, "reads are linearizable"},
 	} {
 		s, err := scenario.Parse("two-truths", c.text)
 		if err != nil {
@@ -39,13 +39,13 @@ func TestAnOverlookedRuleLetsTheNextOneSpeak(t *testing.T) {
 			}
 			failure = r.Failure
 		}
-		if failure == nil || failure.Rule != c.broken {
-			t.Errorf("want %q, got %v", c.broken, failure)
+		if failure == nil || failure.Rule != c.wantRule {
+			t.Errorf("want %q, got %v", c.wantRule, failure)
 		}
 	}
 }
 
-func TestOnlyARuleCanBeOverlooked(t *testing.T) {
+func TestOverlookRejectsUnknownInvariant(t *testing.T) {
 	s, err := scenario.Parse("overlooks", "overlook everything\n")
 	if err == nil {
 		_, err = Play(s, Options{Seed: 1})

@@ -20,19 +20,19 @@ import (
 // rates into named packets.
 
 // The kinds of packets, with the names that traces use. Raft's messages have
-// kinds of their own: see packetOf.
+// kinds of their own: see packetKindOf.
 const (
-	packetConnect = "connect" // the opening of a connection, either way
-	packetGossip  = "gossip"  // a datagram
-	packetAsks    = "asks"    // a request of a gossip exchange or of a client
-	packetAnswers = "answers"
-	packetForward = "forward" // a command that is forwarded to the leader
-	packetReply   = "reply"
+	packetConnect  = "connect" // the opening of a connection, either way
+	packetGossip   = "gossip"  // a datagram
+	packetRequest  = "asks"    // a request of a gossip exchange or of a client
+	packetResponse = "answers"
+	packetForward  = "forward" // a command that is forwarded to the leader
+	packetReply    = "reply"
 )
 
-// packetOf returns the kind of a message between servers. It is the first word of
+// packetKindOf returns the kind of a message between servers. It is the first word of
 // the message in a trace.
-func packetOf(b server.PeerBody) string {
+func packetKindOf(b server.PeerBody) string {
 	switch {
 	case b.Forward != nil:
 		return packetForward
@@ -76,16 +76,16 @@ func packetOf(b server.PeerBody) string {
 
 // packetKinds lists all kinds of packets.
 var packetKinds = []string{
-	packetConnect, packetGossip, packetAsks, packetAnswers, packetForward, packetReply,
+	packetConnect, packetGossip, packetRequest, packetResponse, packetForward, packetReply,
 	"pre-vote?", "vote?", "pre-vote", "vote", "append", "match", "no", "heartbeat", "heartbeat-ack",
 	"snapshot", "snapshot-ack", "timeout-now", "read?", "read", "stale",
 }
 
 // packetFault is what happens to one packet.
 type packetFault struct {
-	lost    bool          // TCP sends it again
-	doubled bool          // datagrams only: TCP drops duplicates
-	late    time.Duration // in addition to the link's latency
+	lost       bool          // TCP sends it again
+	duplicated bool          // datagrams only: TCP drops duplicates
+	delay      time.Duration // in addition to the link's latency
 }
 
 // plannedFault is a fault for a packet that has not been sent yet.
@@ -108,7 +108,7 @@ func (l *link) takePlanned(kind string) (all packetFault) {
 		if o.count++; o.count < o.nth {
 			continue
 		}
-		all.lost, all.doubled, all.late = all.lost || o.lost, all.doubled || o.doubled, all.late+o.late
+		all.lost, all.duplicated, all.delay = all.lost || o.lost, all.duplicated || o.duplicated, all.delay+o.delay
 		o.cause.fire()
 		o.cause.effect()
 		l.planned = slices.Delete(l.planned, i, i+1)
@@ -117,8 +117,8 @@ func (l *link) takePlanned(kind string) (all packetFault) {
 	return all
 }
 
-// delivery is a packet that a fault struck.
-type delivery struct {
+// faultedPacket is a packet that a fault struck.
+type faultedPacket struct {
 	from, to string
 	kind     string
 	nth      int
@@ -127,28 +127,28 @@ type delivery struct {
 }
 
 // lines returns the steps that repeat the faults of this packet.
-func (d delivery) lines() (steps []string) {
+func (d faultedPacket) lines() (steps []string) {
 	packet := fmt.Sprintf("%s -> %s %s #%d", d.from, d.to, d.kind, d.nth)
-	if d.doubled {
+	if d.duplicated {
 		steps = append(steps, "double "+packet)
 	}
 	if d.lost {
 		steps = append(steps, "lose "+packet)
 	}
-	if d.late > 0 {
-		steps = append(steps, fmt.Sprintf("delay %s by %v", packet, d.late))
+	if d.delay > 0 {
+		steps = append(steps, fmt.Sprintf("delay %s by %v", packet, d.delay))
 	}
 	return steps
 }
 
 // PacketLog collects the faults that struck single packets in a run.
 type PacketLog struct {
-	counts     map[[3]string]int // packets by link and kind
-	deliveries []delivery
+	counts  map[[3]string]int // packets by link and kind
+	packets []faultedPacket
 }
 
-// note adds a packet to the world's PacketLog, if there is one.
-func (l *link) note(kind string, s packetFault) {
+// logPacket adds a packet to the world's PacketLog, if there is one.
+func (l *link) logPacket(kind string, s packetFault) {
 	f := l.world.packetLog
 	if f == nil {
 		return
@@ -159,31 +159,31 @@ func (l *link) note(kind string, s packetFault) {
 	key := [3]string{l.from.name, l.to.name, kind}
 	f.counts[key]++
 	if s != (packetFault{}) {
-		f.deliveries = append(f.deliveries, delivery{l.from.name, l.to.name, kind, f.counts[key], l.world.now, s})
+		f.packets = append(f.packets, faultedPacket{l.from.name, l.to.name, kind, f.counts[key], l.world.now, s})
 	}
 }
 
-func (p *player) lose(st scenario.Step) error {
+func (p *runner) lose(st scenario.Step) error {
 	return p.planFault(st, fault.Lose, packetFault{lost: true})
 }
 
-func (p *player) double(st scenario.Step) error {
+func (p *runner) double(st scenario.Step) error {
 	if st.Args[2] != packetGossip {
 		return fmt.Errorf("it is: %s", st.Usage())
 	}
-	return p.planFault(st, fault.Double, packetFault{doubled: true})
+	return p.planFault(st, fault.Double, packetFault{duplicated: true})
 }
 
-func (p *player) delay(st scenario.Step) error {
+func (p *runner) delay(st scenario.Step) error {
 	by, err := st.Duration("by", 0)
 	if err != nil || by <= 0 {
 		return cmp.Or(err, fmt.Errorf("it is: %s", st.Usage()))
 	}
-	return p.planFault(st, fault.Late, packetFault{late: by})
+	return p.planFault(st, fault.Late, packetFault{delay: by})
 }
 
 // planFault plans a fault for one packet on each of the links that a step names.
-func (p *player) planFault(st scenario.Step, kind fault.Kind, s packetFault) error {
+func (p *runner) planFault(st scenario.Step, kind fault.Kind, s packetFault) error {
 	if !slices.Contains(packetKinds, st.Args[2]) || st.Named["oneway"] != "1" {
 		return fmt.Errorf("it is: %s; the kinds are %v", st.Usage(), packetKinds)
 	}
@@ -216,13 +216,13 @@ func (p *player) planFault(st scenario.Step, kind fault.Kind, s packetFault) err
 // Steps returns the steps that repeat the faults of the log. It leaves out
 // packets of hosts that the given lines do not create.
 func (f *PacketLog) Steps(lines []string) (steps []string) {
-	p := &player{world: newWorld(1, "", nil, false), scenario: &scenario.Scenario{}}
+	p := &runner{world: newWorld(1, "", nil, false), scenario: &scenario.Scenario{}}
 	for _, line := range lines {
 		if st, err := scenario.ParseStep(line); err == nil {
-			p.do(st)
+			p.runStep(st)
 		}
 	}
-	for _, d := range f.deliveries {
+	for _, d := range f.packets {
 		if p.hostNamed(d.from) != nil && p.hostNamed(d.to) != nil {
 			steps = append(steps, d.lines()...)
 		}

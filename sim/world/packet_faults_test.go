@@ -7,8 +7,8 @@ import (
 	"praetor/sim/fault"
 )
 
-// TestAPacketIsCountedFromTheStepOn: and among those of its kind on its link.
-func TestAPacketIsCountedFromTheStepOn(t *testing.T) {
+// TestPlannedFaultHitsNthPacketOfKind: and among those of its kind on its link.
+func TestPlannedFaultHitsNthPacketOfKind(t *testing.T) {
 	w := newWorld(1, "", nil, false)
 	l := newLink(w.addHost("a", spec{}), w.addHost("b", spec{}))
 	d := w.inject(fault.Lose)

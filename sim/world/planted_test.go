@@ -18,9 +18,9 @@ import (
 // The tests of this file plant bugs and ask that the checker that is there for
 // them sees them: one that never caught anything proves nothing.
 
-// mustBreak plays a scenario until a rule breaks, with one seed after the
+// mustViolate plays a scenario until a rule breaks, with one seed after the
 // other, and returns how many it took. It must be the rule that is meant.
-func mustBreak(t *testing.T, rule, text string, tamper Tamper) (explanationLines int) {
+func mustViolate(t *testing.T, rule, text string, tamper Tamper) (explanationLines int) {
 	t.Helper()
 	sc, err := scenario.Parse("planted", text)
 	if err != nil {
@@ -47,15 +47,15 @@ func mustBreak(t *testing.T, rule, text string, tamper Tamper) (explanationLines
 	return 0
 }
 
-const busy = `
+const busyCluster = `
 servers 3 expect=3
 expect leader within 5s
 clients 3 think=20ms keys=2
 wait 3s
 `
 
-func TestAVoteForTwoShowsAsTwoLeaders(t *testing.T) {
-	everyVote := func(_ string, _ time.Duration, b *server.PeerBody) {
+func TestDetectsDoubleVote(t *testing.T) {
+	grantAllVotes := func(_ string, _ time.Duration, b *server.PeerBody) {
 		if b.Raft == nil {
 			return
 		}
@@ -64,7 +64,7 @@ func TestAVoteForTwoShowsAsTwoLeaders(t *testing.T) {
 			b.Raft.Body = v
 		}
 	}
-	mustBreak(t, "election safety", `
+	mustViolate(t, "election safety", `
 servers 5 expect=5
 expect leader within 5s
 network delay=20ms jitter=20ms
@@ -73,11 +73,11 @@ wait 3s
 restart all
 crash leader
 wait 3s
-`, everyVote)
+`, grantAllVotes)
 }
 
-func TestAnEntryChangedOnItsWayShowsAsAnotherEntryAtItsIndex(t *testing.T) {
-	mustBreak(t, "state machine safety", busy, corruptEntry)
+func TestDetectsEntryModifiedInTransit(t *testing.T) {
+	mustViolate(t, "state machine safety", busyCluster, corruptEntry)
 }
 
 func corruptEntry(to string, _ time.Duration, b *server.PeerBody) {
@@ -90,10 +90,10 @@ func corruptEntry(to string, _ time.Duration, b *server.PeerBody) {
 	}
 }
 
-func TestAWriteThatIsForgottenShowsWhenItsTimeIsUp(t *testing.T) {
-	p := running(t)
+func TestDetectsWriteWithoutResponse(t *testing.T) {
+	p := startCluster(t)
 	h := p.leader()
-	h.proc.waiting[99] = func(server.Answer) {}
+	h.proc.pending[99] = func(server.Response) {}
 	p.check.Answers.Submitted(h.proc, 99)
 	p.run(p.now + server.DefaultHoldTimeout - time.Millisecond)
 	if p.failed != nil {
@@ -103,19 +103,19 @@ func TestAWriteThatIsForgottenShowsWhenItsTimeIsUp(t *testing.T) {
 	p.wantFailure(t, "a request has one answer")
 }
 
-func TestARunThatNeverEndsFails(t *testing.T) {
+func TestDetectsEndlessRun(t *testing.T) {
 	w := newWorld(1, "", nil, false)
-	var again func()
-	again = func() { w.after(time.Nanosecond, again) }
-	again()
+	var spin func()
+	spin = func() { w.after(time.Nanosecond, spin) }
+	spin()
 	w.run(never)
-	if w.failed == nil || w.failed.Rule != "deadlines move" || w.counts.Events != mostEvents {
+	if w.failed == nil || w.failed.Rule != "deadlines move" || w.counts.Events != hardEventLimit {
 		t.Errorf("after %d events: %v", w.counts.Events, w.failed)
 	}
 }
 
-func TestDisksThatAreWipedShowAsLostWrites(t *testing.T) {
-	mustBreak(t, "what is acknowledged is never lost", `
+func TestDetectsWritesLostWithWipedDisks(t *testing.T) {
+	mustViolate(t, "what is acknowledged is never lost", `
 servers 3 expect=3
 expect leader within 5s
 put color red
@@ -127,15 +127,15 @@ quiet 5s
 `, nil)
 }
 
-func TestALogThatEndsBeforeAnAcknowledgedWriteShows(t *testing.T) {
-	p := running(t)
+func TestDetectsAcknowledgedWriteMissingFromLog(t *testing.T) {
+	p := startCluster(t)
 	p.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Reply: history.Reply{Index: 1 << 40, Outcome: history.Acked}, At: 1 << 40, Changed: true}, nil)
 	p.check.Quiet()
 	p.wantFailure(t, "what is acknowledged is never lost")
 }
 
-func TestARefusalThatIsALieShows(t *testing.T) {
-	mustBreak(t, "a refused write changes nothing", busy, falseRejection)
+func TestDetectsFalseRejection(t *testing.T) {
+	mustViolate(t, "a refused write changes nothing", busyCluster, falseRejection)
 }
 
 func falseRejection(_ string, _ time.Duration, b *server.PeerBody) {
@@ -144,8 +144,8 @@ func falseRejection(_ string, _ time.Duration, b *server.PeerBody) {
 	}
 }
 
-func TestAnAcknowledgementOfAnotherIndexShows(t *testing.T) {
-	mustBreak(t, "what is acknowledged is committed", busy, wrongIndex)
+func TestDetectsWrongAcknowledgedIndex(t *testing.T) {
+	mustViolate(t, "what is acknowledged is committed", busyCluster, wrongIndex)
 }
 
 func wrongIndex(_ string, _ time.Duration, b *server.PeerBody) {
@@ -154,12 +154,12 @@ func wrongIndex(_ string, _ time.Duration, b *server.PeerBody) {
 	}
 }
 
-func TestQuietFindsAnIsolatedServer(t *testing.T) {
-	mustBreak(t, "the living are seen alive", busy+"isolate n2\nquiet 75s\n", nil)
+func TestQuietDetectsIsolatedServer(t *testing.T) {
+	mustViolate(t, "the living are seen alive", busyCluster+"isolate n2\nquiet 75s\n", nil)
 }
 
-func TestQuietFindsAFailedAgentThatOthersSeeAlive(t *testing.T) {
-	p := running(t)
+func TestQuietDetectsFailedAgentSeenAlive(t *testing.T) {
+	p := startCluster(t)
 	p.hosts[1].crash()
 	p.check.Quiet()
 	if p.failed == nil || p.failed.Rule != "the dead are seen dead" {
@@ -167,8 +167,8 @@ func TestQuietFindsAFailedAgentThatOthersSeeAlive(t *testing.T) {
 	}
 }
 
-func TestQuietSeesAReplicaThatIsBehind(t *testing.T) {
-	mustBreak(t, "all servers catch up", `
+func TestQuietDetectsLaggingReplica(t *testing.T) {
+	mustViolate(t, "all servers catch up", `
 servers 3 expect=3
 expect leader n1 within 5s
 expect members 3 alive within 5s
@@ -179,41 +179,41 @@ quiet 30s
 `, nil)
 }
 
-// running returns a world in which three servers run.
-func running(t *testing.T) *player {
+// startCluster returns a world in which three servers run.
+func startCluster(t *testing.T) *runner {
 	t.Helper()
 	sc, err := scenario.Parse("running", "servers 3 expect=3\nexpect leader within 5s\nexpect members 3 alive within 5s\nwait 2s")
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &player{world: newWorld(1, "", nil, false), scenario: sc}
-	if err := p.play(); err != nil || p.failed != nil {
+	p := &runner{world: newWorld(1, "", nil, false), scenario: sc}
+	if err := p.runSteps(); err != nil || p.failed != nil {
 		t.Fatal(err, p.failed)
 	}
 	return p
 }
 
-func (p *player) wantFailure(t *testing.T, rule string) {
+func (p *runner) wantFailure(t *testing.T, rule string) {
 	t.Helper()
 	if p.failed == nil || !strings.HasPrefix(p.failed.Rule, rule) {
 		t.Errorf("failure %v, want %q", p.failed, rule)
 	}
 }
 
-func TestTheCatalogIsComparedWithTheTruth(t *testing.T) {
-	p := running(t)
+func TestDetectsStaleCatalog(t *testing.T) {
+	p := startCluster(t)
 	p.check.Quiet()
 	if p.failed != nil {
 		t.Fatal(p.failed)
 	}
 	p.hosts[2].crash() // and no time for gossip to notice
-	p.overlooked = []string{"the dead are seen dead"}
+	p.disabledRules = []string{"the dead are seen dead"}
 	p.check.Quiet()
 	p.wantFailure(t, "the catalog agrees with gossip")
 }
 
-func TestStatesOfOneIndexAreCompared(t *testing.T) {
-	p := running(t)
+func TestDetectsDifferentStatesAtSameIndex(t *testing.T) {
+	p := startCluster(t)
 	other := *p.hosts[1].proc.server.View()
 	put(p, "n1", "a", "1")
 	v := *p.hosts[0].proc.server.View()
@@ -223,41 +223,41 @@ func TestStatesOfOneIndexAreCompared(t *testing.T) {
 	p.wantFailure(t, "same index, same state")
 }
 
-func put(p *player, via, key, value string) {
+func put(p *runner, via, key, value string) {
 	p.put(p.hostNamed(via), key, value, func(*history.Op) {})
 	p.run(p.now + time.Second)
 }
 
-// claims is an agent whose server claims something else than is true.
-type claims struct {
+// fakeStatusAgent is an agent whose server claims something else than is true.
+type fakeStatusAgent struct {
 	*process
-	life   int
-	status server.Status
+	fakeGeneration int
+	status         server.Status
 }
 
-func (c claims) Life() int                      { return c.life }
-func (c claims) Server() check.Server           { return c }
-func (c claims) Check() error                   { return nil }
-func (c claims) View() *state.View              { return c.server.View() }
-func (c claims) Current(now time.Duration) bool { return c.server.Current(now) }
-func (c claims) Status() *server.Status         { return &c.status }
+func (c fakeStatusAgent) Life() int                      { return c.fakeGeneration }
+func (c fakeStatusAgent) Server() check.Server           { return c }
+func (c fakeStatusAgent) Check() error                   { return nil }
+func (c fakeStatusAgent) View() *state.View              { return c.server.View() }
+func (c fakeStatusAgent) Current(now time.Duration) bool { return c.server.Current(now) }
+func (c fakeStatusAgent) Status() *server.Status         { return &c.status }
 
-// claim lets a server claim something else once.
-func (p *player) claim(h *host, what func(*server.Status)) {
-	c := claims{process: h.proc, life: h.life, status: *h.proc.server.Status()}
-	what(&c.status)
+// fakeStatus lets a server claim something else once.
+func (p *runner) fakeStatus(h *host, modify func(*server.Status)) {
+	c := fakeStatusAgent{process: h.proc, fakeGeneration: h.generation, status: *h.proc.server.Status()}
+	modify(&c.status)
 	p.check.After(c)
 }
 
-func TestACommitIndexThatFallsShows(t *testing.T) {
-	for message, claim := range map[string]func(*server.Status){
+func TestDetectsInconsistentIndexes(t *testing.T) {
+	for message, modify := range map[string]func(*server.Status){
 		"the commit index went from": func(st *server.Status) { st.Commit-- },
 		"the state went from index":  func(st *server.Status) { st.Applied-- },
 		"but only":                   func(st *server.Status) { st.Applied++ },
 		"but the log ends at":        func(st *server.Status) { st.Last = st.Commit - 1 },
 	} {
-		p := running(t)
-		p.claim(p.hosts[1], claim)
+		p := startCluster(t)
+		p.fakeStatus(p.hosts[1], modify)
 		p.wantFailure(t, "commitment only grows")
 		if p.failed != nil && !strings.Contains(p.failed.Detail, message) {
 			t.Errorf("%v, want %q", p.failed, message)
@@ -265,10 +265,10 @@ func TestACommitIndexThatFallsShows(t *testing.T) {
 	}
 }
 
-func TestAFailureKnowsItsRuleAndItsPlace(t *testing.T) {
-	p := running(t)
+func TestFailureReportsInvariantAndLocation(t *testing.T) {
+	p := startCluster(t)
 	l := p.leader()
-	p.check.After(claims{process: l.proc, life: l.life + 1, status: *l.proc.server.Status()})
+	p.check.After(fakeStatusAgent{process: l.proc, fakeGeneration: l.generation + 1, status: *l.proc.server.Status()})
 	f := p.failed
 	if f == nil {
 		t.Fatal("two lives led in one term, and nothing failed")
@@ -284,32 +284,32 @@ func TestAFailureKnowsItsRuleAndItsPlace(t *testing.T) {
 	}
 }
 
-func TestOperationsInAnOrderThatCannotBeShow(t *testing.T) {
+func TestDetectsImpossibleOperationOrder(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		play func(*player)
+		run  func(*runner)
 		rule string
 	}{
-		{"a write below an older one", func(p *player) {
+		{"a write below an older one", func(p *runner) {
 			p.check.Answered(&history.Op{Ask: history.Ask{Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Index: 8, Outcome: history.Acked}, At: 8}, nil)
 		}, "writes are linearizable"},
-		{"a read of what nobody wrote", func(p *player) {
+		{"a read of what nobody wrote", func(p *runner) {
 			p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Found: []history.Row{{Key: "a", Value: "ghost", Index: 8, ID: 1}}}}, p.hosts[0].proc)
 		}, "reads see what was written"},
-		{"an older read after a newer one", func(p *player) {
+		{"an older read after a newer one", func(p *runner) {
 			put(p, "n1", "a", "1")
 			p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.Get, Key: "a"}, Floor: []history.Floor{{Key: "a", Index: 9}}, Reply: history.Reply{Outcome: history.Acked, Index: 8}}, p.hosts[0].proc)
 		}, "reads are linearizable"},
 	} {
-		p := running(t)
-		c.play(p)
+		p := startCluster(t)
+		c.run(p)
 		t.Log(c.name)
 		p.wantFailure(t, c.rule)
 	}
 }
 
-func TestAPanicIsAFailureWithItsPlace(t *testing.T) {
-	p := running(t)
+func TestPanicFailsRunWithStackTrace(t *testing.T) {
+	p := startCluster(t)
 	p.after(time.Second, func() { panic("a broken invariant") })
 	p.run(p.now + 2*time.Second)
 	p.wantFailure(t, "no panic")
@@ -318,26 +318,26 @@ func TestAPanicIsAFailureWithItsPlace(t *testing.T) {
 	}
 }
 
-func TestAServerThatTicksForEverIsStopped(t *testing.T) {
-	p := running(t)
+func TestDetectsSpinningServer(t *testing.T) {
+	p := startCluster(t)
 	for range 1001 {
-		p.hosts[0].proc.notStuck()
+		p.hosts[0].proc.checkNotSpinning()
 	}
 	p.wantFailure(t, "deadlines move")
 }
 
-func TestAnExpectationThatIsNotMetIsAFailure(t *testing.T) {
+func TestUnmetExpectationFails(t *testing.T) {
 	for _, text := range []string{
 		"expect leader", "servers 3 expect=3\nexpect leader within 5s\nexpect no leader for 1s",
 		"servers 3 expect=3\nexpect leader within 5s\nput a 1 outcome=refused",
 		"servers 3 expect=3\nexpect leader within 5s\nput a 1\nget a value=2",
 		"servers 3 expect=3\nexpect leader within 5s\nput a 1 within 1us",
 	} {
-		mustBreakAt(t, text)
+		mustFailExpectation(t, text)
 	}
 }
 
-func mustBreakAt(t *testing.T, text string) {
+func mustFailExpectation(t *testing.T, text string) {
 	t.Helper()
 	sc, err := scenario.Parse("planted", text)
 	if err != nil {
@@ -349,30 +349,30 @@ func mustBreakAt(t *testing.T, text string) {
 	}
 }
 
-// findsOnDisk lets the checkers believe that a server has nothing else on its
+// fakeDiskState lets the checkers believe that a server has nothing else on its
 // disk.
-func (p *player) findsOnDisk(proc *process, hard raft.HardState) {
+func (p *runner) fakeDiskState(proc *process, hard raft.HardState) {
 	p.check.Wiped(proc.host)
 	p.check.Started(proc, raft.Stored{Hard: hard}, nil)
 }
 
-func TestAPromiseThatTheDiskDoesNotHoldShows(t *testing.T) {
+func TestDetectsMessageSentBeforePersisting(t *testing.T) {
 	for name, m := range map[string]raft.Message{
 		"a vote":       {To: "n2", Term: 9, Body: raft.VoteResponse{Granted: true}},
 		"a campaign":   {To: "n2", Term: 9, Body: raft.VoteRequest{}},
 		"a matching":   {To: "n2", Term: 9, Body: raft.AppendAccept{Match: 1 << 20}},
 		"another vote": {To: "n2", Term: 1, Body: raft.VoteResponse{Granted: true}},
 	} {
-		p := running(t)
+		p := startCluster(t)
 		proc := p.hosts[0].proc
-		p.findsOnDisk(proc, raft.HardState{Term: 1, Vote: "n3"})
+		p.fakeDiskState(proc, raft.HardState{Term: 1, Vote: "n3"})
 		p.check.Sends(proc, server.PeerMessage{Body: server.PeerBody{Raft: &m}})
 		t.Log(name)
 		p.wantFailure(t, "what is promised is durable")
 	}
-	p := running(t)
+	p := startCluster(t)
 	proc := p.hosts[0].proc
-	p.findsOnDisk(proc, raft.HardState{Term: 9, Vote: "n2"})
+	p.fakeDiskState(proc, raft.HardState{Term: 9, Vote: "n2"})
 	for _, m := range []raft.Message{
 		{To: "n2", Term: 9, Body: raft.VoteResponse{Granted: true}},
 		{To: "n3", Term: 8, Body: raft.VoteResponse{Granted: true}}, // held back since an older term
@@ -389,9 +389,9 @@ func TestAPromiseThatTheDiskDoesNotHoldShows(t *testing.T) {
 // has at most 30 lines. mustExplain limits the length of every explanation.
 func TestExplanationsAreShort(t *testing.T) {
 	explained := []int{
-		mustBreak(t, "state machine safety", busy, corruptEntry),
-		mustBreak(t, "a refused write changes nothing", busy, falseRejection),
-		mustBreak(t, "what is acknowledged is committed", busy, wrongIndex),
+		mustViolate(t, "state machine safety", busyCluster, corruptEntry),
+		mustViolate(t, "a refused write changes nothing", busyCluster, falseRejection),
+		mustViolate(t, "what is acknowledged is committed", busyCluster, wrongIndex),
 	}
 	slices.Sort(explained)
 	m := explained[len(explained)/2]
@@ -400,11 +400,11 @@ func TestExplanationsAreShort(t *testing.T) {
 		t.Errorf("the median has %d lines", m)
 	}
 }
-func TestAWakeUpWithoutACauseShows(t *testing.T) {
-	p := running(t)
+func TestDetectsSpuriousWakeup(t *testing.T) {
+	p := startCluster(t)
 	put(p, "n1", "a", "1")
 	n1 := p.hostNamed("n1")
-	op := p.ask("c", n1, history.Ask{Kind: history.Get, Key: "a", Past: n1.proc.server.View().Index, Wait: time.Minute}, func(*history.Op) {})
+	op := p.startOp("c", n1, history.Ask{Kind: history.Get, Key: "a", Past: n1.proc.server.View().Index, Wait: time.Minute}, func(*history.Op) {})
 	put(p, "n1", "b", "2")
 	if p.failed != nil || op.Outcome != history.Pending {
 		t.Fatalf("%v, %v", p.failed, op)
@@ -413,9 +413,9 @@ func TestAWakeUpWithoutACauseShows(t *testing.T) {
 	p.wantFailure(t, "watches sleep through other writes")
 }
 
-// TestWhatAReadToldIsHeldAgainstTheLog: answers that no server gave.
-func TestWhatAReadToldIsHeldAgainstTheLog(t *testing.T) {
-	p := running(t)
+// TestReadResultsAreCheckedAgainstLog: answers that no server gave.
+func TestReadResultsAreCheckedAgainstLog(t *testing.T) {
+	p := startCluster(t)
 	put(p, "n1", "a", "1")
 	put(p, "n1", "a", "2")
 	put(p, "n1", "b", "3")
@@ -441,13 +441,13 @@ func TestWhatAReadToldIsHeldAgainstTheLog(t *testing.T) {
 	}
 }
 
-// TestWhatNoOrderExplainsShowsAtTheEnd: conditions that are judged on another
+// TestDetectsNonLinearizableHistoryAtEnd: conditions that are judged on another
 // index than the key has contradict nothing but each other.
-func TestWhatNoOrderExplainsShowsAtTheEnd(t *testing.T) {
-	p := running(t)
+func TestDetectsNonLinearizableHistoryAtEnd(t *testing.T) {
+	p := startCluster(t)
 	n1 := p.hostNamed("n1")
 	put(p, "n1", "a", "1")
-	p.ask("c1", n1, history.Ask{Kind: history.CAS, Key: "a", Value: "2", Want: 1}, func(*history.Op) {})
+	p.startOp("c1", n1, history.Ask{Kind: history.CAS, Key: "a", Value: "2", Want: 1}, func(*history.Op) {})
 	p.run(p.now + time.Second)
 	p.check.End()
 	if p.failed != nil {
@@ -462,21 +462,21 @@ func TestWhatNoOrderExplainsShowsAtTheEnd(t *testing.T) {
 	p.wantFailure(t, "each key is linearizable")
 }
 
-func TestAConditionThatDidNotHoldShows(t *testing.T) {
-	p := running(t)
+func TestDetectsCASWithFalseCondition(t *testing.T) {
+	p := startCluster(t)
 	p.check.Answered(&history.Op{Ask: history.Ask{Kind: history.CAS, Key: "a"}, Reply: history.Reply{Outcome: history.Acked, Index: 7}, At: 7}, nil)
 	p.wantFailure(t, "a condition is judged on the key as it is")
 }
 
-// TestATransactionByHalfShows: an operation of one is done where the others are
+// TestDetectsPartialTransaction: an operation of one is done where the others are
 // not, and an answer does not tell of what the transaction wrote.
-func TestATransactionByHalfShows(t *testing.T) {
-	p := running(t)
+func TestDetectsPartialTransaction(t *testing.T) {
+	p := startCluster(t)
 	put(p, "n1", "p/x", "1")
-	p.ask("c1", p.hostNamed("n1"), history.Ask{Kind: history.TxnGet, Key: "p"}, func(*history.Op) {})
+	p.startOp("c1", p.hostNamed("n1"), history.Ask{Kind: history.TxnGet, Key: "p"}, func(*history.Op) {})
 	p.wantFailure(t, "a transaction is all or nothing")
 
-	p = running(t)
+	p = startCluster(t)
 	old := state.Outcome{Results: make([]state.OpResult, 4)}
 	for i := range old.Results {
 		old.Results[i].Entry = &kv.Entry{Key: "p/x", Value: []byte("1"), ModifyIndex: 5}
@@ -485,9 +485,9 @@ func TestATransactionByHalfShows(t *testing.T) {
 	p.wantFailure(t, "a transaction sees what it has done")
 }
 
-// TestWhatASnapshotHoldsIsNotCounted: a single server leads in the very event in
+// TestSnapshotEntriesCountAsAlreadyCommitted: a single server leads in the very event in
 // which it starts, and what its snapshot holds, of an older term, is committed.
-func TestWhatASnapshotHoldsIsNotCounted(t *testing.T) {
+func TestSnapshotEntriesCountAsAlreadyCommitted(t *testing.T) {
 	sc, err := scenario.Parse("test", "servers 1 expect=1 snapshot=1\nwhen any snapshots: kill it\nat 20ms restart all\nwait 1s")
 	if err != nil {
 		t.Fatal(err)

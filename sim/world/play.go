@@ -19,7 +19,7 @@ import (
 	"praetor/sim/story"
 )
 
-var ruleSense = check.NewRule("the scenario makes sense", "the scenario",
+var ruleStepsValid = check.NewRule("the scenario makes sense", "the scenario",
 	"The step that a trap does is possible when the trap springs.")
 
 // Options say how to play a scenario.
@@ -54,23 +54,23 @@ type Result struct {
 	Record  *story.Record
 }
 
-// player plays one scenario.
-type player struct {
+// runner plays one scenario.
+type runner struct {
 	*world
-	scenario *scenario.Scenario
-	step     scenario.Step // that is running
-	it       *host
-	group    int                       // the group that the next steps are about
-	led      *host                     // who led when a step last expected a leader, or nil
-	quorum   []*host                   // the servers that recovered last
-	stranded bool                      // so many servers lost their disks that no quorum is left
-	timed    int                       // the line of the last "when TIME" that struck, or 0
-	healed   int                       // how often all faults were healed
-	marks    []time.Duration           // the marks that were passed; times of steps count from the last one
-	restores int                       // of backups, so far
-	known    map[string]workload.Known // what the steps learned of each key
-	load     *workload.Set             // created by workloads on first use
-	done     *[]time.Duration          // collects when each step ended; or nil
+	scenario      *scenario.Scenario
+	step          scenario.Step // that is running
+	triggerHost   *host
+	group         int                       // the group that the next steps are about
+	lastLeader    *host                     // who led when a step last expected a leader, or nil
+	quorum        []*host                   // the servers that recovered last
+	quorumLost    bool                      // so many servers lost their disks that no quorum is left
+	timedStepLine int                       // the line of the last "when TIME" that struck, or 0
+	healCount     int                       // how often all faults were healed
+	marks         []time.Duration           // the marks that were passed; times of steps count from the last one
+	restores      int                       // of backups, so far
+	known         map[string]workload.Known // what the steps learned of each key
+	workloadSet   *workload.Set             // created by workloads on first use
+	done          *[]time.Duration          // collects when each step ended; or nil
 }
 
 // InRepository is the command that starts the simulator in the root of the repository.
@@ -79,24 +79,24 @@ const InRepository = "go run ./cmd/sim"
 // Play plays a scenario. It returns an error if the scenario itself is wrong.
 // If the run breaks a rule, Result.Failure says which one.
 func Play(s *scenario.Scenario, o Options) (Result, error) {
-	if err := vet(s); err != nil {
+	if err := validate(s); err != nil {
 		return Result{}, err
 	}
 	replay := fmt.Sprintf("%s run %s -seed %d", cmp.Or(o.Program, InRepository), s.Name, o.Seed)
-	p := &player{world: newWorld(o.Seed, replay, o.Out, o.Verbose), scenario: s, done: o.Done}
+	p := &runner{world: newWorld(o.Seed, replay, o.Out, o.Verbose), scenario: s, done: o.Done}
 	p.requests = o.Requests
 	if o.Tamper != nil {
 		p.world.tamper = o.Tamper()
 	}
-	p.packetLog, p.until, p.most = o.Packets, o.Until, o.MaxEvents
+	p.packetLog, p.until, p.maxEvents = o.Packets, o.Until, o.MaxEvents
 	if o.Record {
 		p.record = &recorder{record: story.Record{Detailed: o.Details}}
 	}
-	err := p.play()
+	err := p.runSteps()
 	p.check.End()
 	p.audit()
 	if err == nil {
-		p.tellSkipped()
+		p.logSkipped()
 	}
 	r := Result{Hash: p.trace.sum(), Virtual: p.now, Counts: p.counts, Ledger: p.ledger, Failure: p.failed, Marks: p.marks}
 	if o.Record {
@@ -105,17 +105,17 @@ func Play(s *scenario.Scenario, o Options) (Result, error) {
 	return r, err
 }
 
-func (p *player) play() error {
+func (p *runner) runSteps() error {
 	for _, st := range p.scenario.Steps {
 		if st.At > 0 {
 			p.run(p.origin() + st.At)
 		}
-		if p.failed != nil || p.over() {
+		if p.failed != nil || p.limitReached() {
 			return nil
 		}
-		err := p.do(st)
+		err := p.runStep(st)
 		if st.Verb == "restart" && st.At == 0 { // the next step may count on it
-			p.runUntil(p.now+patience, func() bool { return !slices.ContainsFunc(p.hosts, func(h *host) bool { return h.again }) })
+			p.runUntil(p.now+requestTimeout, func() bool { return !slices.ContainsFunc(p.hosts, func(h *host) bool { return h.restartPending }) })
 		}
 		if p.done != nil {
 			*p.done = append(*p.done, p.now)
@@ -130,71 +130,71 @@ func (p *player) play() error {
 	return nil
 }
 
-// draw returns the random numbers of a step. They depend on the number of its
+// stepRand returns the random numbers of a step. They depend on the number of its
 // line, or on draw=N if the step has that. With draw=N they stay the same when
 // lines before the step are removed.
-func (p *player) draw(what string, st scenario.Step) *rand.Rand {
-	return kernel.Stream(p.seed, what+" "+cmp.Or(st.Named["draw"], strconv.Itoa(st.Line)))
+func (p *runner) stepRand(purpose string, st scenario.Step) *rand.Rand {
+	return kernel.Stream(p.seed, purpose+" "+cmp.Or(st.Named["draw"], strconv.Itoa(st.Line)))
 }
 
 // A step that is aimed at a role, such as "crash leader", waits until a server
-// has that role. It checks every roleLook, for roleWait at most. The steps
+// has that role. It checks every rolePollInterval, for roleTimeout at most. The steps
 // after it do not wait.
 const (
-	roleLook = 20 * time.Millisecond
-	roleWait = 10 * time.Second
+	rolePollInterval = 20 * time.Millisecond
+	roleTimeout      = 10 * time.Second
 )
 
-// do runs a step, or postpones it while no server has the role that it is aimed
+// runStep runs a step, or postpones it while no server has the role that it is aimed
 // at.
-func (p *player) do(st scenario.Step) error {
-	return p.within(st, func() error {
-		if !st.Waits() && p.vacant(st) {
-			p.postpone(st, postponed{p.group, p.it, p.now + roleWait, p.healed})
+func (p *runner) runStep(st scenario.Step) error {
+	return p.inDatacenter(st, func() error {
+		if !st.Waits() && p.roleVacant(st) {
+			p.postpone(st, postponed{p.group, p.triggerHost, p.now + roleTimeout, p.healCount})
 			return nil
 		}
-		return p.doNow(st)
+		return p.runStepNow(st)
 	})
 }
 
 // postponed is the state that a postponed step needs when it runs.
 type postponed struct {
-	group    int
-	it       *host
-	deadline time.Duration
-	healed   int // how often all was healed before
+	group       int
+	triggerHost *host
+	deadline    time.Duration
+	healCount   int // how often all was healed before
 }
 
 // postpone runs a step as soon as a server has the role that it is aimed at. At
 // the deadline the step runs without a target. If all faults are healed before
 // that, the step is cancelled, because its fault would come too late.
-func (p *player) postpone(st scenario.Step, o postponed) {
-	p.after(roleLook, func() {
-		if p.healed > o.healed {
+func (p *runner) postpone(st scenario.Step, o postponed) {
+	p.after(rolePollInterval, func() {
+		if p.healCount > o.healCount {
 			p.ledger.CallOff(1)
 			return
 		}
-		group, it := p.group, p.it
-		p.group, p.it = o.group, o.it
-		if p.vacant(st) && p.now < o.deadline {
+		group, triggerHost := p.group, p.triggerHost
+		p.group, p.triggerHost = o.group, o.triggerHost
+		if p.roleVacant(st) && p.now < o.deadline {
 			p.postpone(st, o)
-		} else if err := p.doNow(st); err != nil {
-			p.Fail(ruleSense, nil, "line %d: %q: %v", st.Line, st.Text, err)
+		} else if err := p.runStepNow(st); err != nil {
+			p.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
 		}
-		p.group, p.it = group, it
+		p.group, p.triggerHost = group, triggerHost
 	})
 }
 
-// doNow runs a step.
-func (p *player) doNow(st scenario.Step) error {
+// runStepNow runs a step.
+func (p *runner) runStepNow(st scenario.Step) error {
 	if st.Shown() {
 		p.trace.line(p.now, "--", "%s", strings.TrimSpace(st.Text))
 	}
 	p.step = st
-	p.steps(st.Text)
+	p.recordStep(st.Text)
 	var err error
 	func() {
-		defer p.catch()
+		defer p.recoverPanic()
 		err = actions[st.Verb](p, st)
 	}()
 	return err

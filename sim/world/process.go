@@ -20,36 +20,36 @@ import (
 	"praetor/swim/coordinate"
 )
 
-var ruleGivesUp = check.NewRule("no server gives up", "praetor, errors",
+var ruleNoFatalError = check.NewRule("no server gives up", "praetor, errors",
 	"No message and no sequence of events brings a server to stop for good.")
 
 // process is one run of an agent, from its start to its end: everything that a
 // crash destroys. It drives the agent's core as the real driver in package agent
 // does.
 type process struct {
-	host   *host
-	life   int
-	clock  clock
-	hurry  int  // how many times faster than usual its gossip is; 0: as usual
-	cpu    *cpu // nil: handling an event takes no time
-	gossip swim.Config
-	core   core
-	server *server.Server // the same core if the agent is a server; else nil
-	store  *storage       // of a server; nil on a client agent
-	keeper *keeper        // manages its services and checks
-	wan    *wanMember     // of a server in a world of several datacenters; else nil
-	conns  map[int]*conn  // by number of the host; never ranged over, because map order is random
+	host          *host
+	generation    int
+	clock         clock
+	gossipSpeedup int  // how many times faster than usual its gossip is; 0: as usual
+	cpu           *cpu // nil: handling an event takes no time
+	gossip        swim.Config
+	core          core
+	server        *server.Server  // the same core if the agent is a server; else nil
+	store         *storage        // of a server; nil on a client agent
+	registry      *registryDriver // manages its services and checks
+	wan           *wanMember      // of a server in a world of several datacenters; else nil
+	conns         map[int]*conn   // by number of the host; never ranged over, because map order is random
 
-	wake     time.Duration // the world's time of the next tick that is on the queue
-	waiting  map[server.RequestID]func(server.Answer)
+	nextTick time.Duration // the world's time of the next tick that is on the queue
+	pending  map[server.RequestID]func(server.Response)
 	nextID   server.RequestID
 	watches  []*watch
-	joining  joining
+	joiner   joiner
 	burst    burst
 	tickedAt time.Duration  // the world's time of the last tick
 	ticking  bool           // the core handles a deadline
 	ticks    int            // number of ticks at that time
-	reported *server.Status // the status that was last compared by noteChanges
+	reported *server.Status // the status that was last compared by reportChanges
 }
 
 // errCrashed ends the requests that a server had not answered when it crashed.
@@ -58,11 +58,11 @@ var errCrashed = errors.New("the server crashed")
 // newProcess starts the agent of a host from what its disk holds.
 func newProcess(h *host) (*process, error) {
 	p := &process{
-		host: h, life: h.life,
-		clock:   clock{start: h.world.now, offset: h.skew.offset, drift: h.skew.drift},
-		conns:   map[int]*conn{},
-		wake:    never,
-		waiting: map[server.RequestID]func(server.Answer){},
+		host: h, generation: h.generation,
+		clock:    clock{start: h.world.now, offset: h.skew.offset, drift: h.skew.drift},
+		conns:    map[int]*conn{},
+		nextTick: never,
+		pending:  map[server.RequestID]func(server.Response){},
 	}
 	if h.load.cost > 0 {
 		p.cpu = &cpu{cost: h.load.cost, slow: h.load.cause}
@@ -73,7 +73,7 @@ func newProcess(h *host) (*process, error) {
 	}
 	err := start()
 	if err == nil {
-		p.keeper, err = newKeeper(p)
+		p.registry, err = newRegistryDriver(p)
 	}
 	return p, err
 }
@@ -86,8 +86,8 @@ func (p *process) startServer() error {
 	}
 	p.store = store
 	w := p.host.world
-	w.say(p.host.name, "start: %s", describe(stored))
-	p.host.happens(hostEvent{kind: scenario.Starts, text: describe(stored)})
+	w.logf(p.host.name, "start: %s", describeStored(stored))
+	p.host.emit(hostEvent{kind: scenario.Starts, text: describeStored(stored)})
 	w.check.Started(p, stored, view)
 	p.server, err = server.New(p.now(), p.config(), stored, view)
 	p.core = p.server
@@ -101,21 +101,21 @@ func (p *process) startServer() error {
 // tells it where the servers are.
 func (p *process) startClient() (err error) {
 	h := p.host
-	h.world.say(h.name, "start: a client agent")
-	h.happens(hostEvent{kind: scenario.Starts, text: "a client agent"})
+	h.world.logf(h.name, "start: a client agent")
+	h.emit(hostEvent{kind: scenario.Starts, text: "a client agent"})
 	c := p.gossipConfig()
 	c.Name, c.ID, c.Tags = h.name, string(h.id), roster.ClientTags(h.datacenter(), "sim")
-	c.Rand = kernel.Stream(h.world.seed, fmt.Sprintf("client agent %s %d", h.name, p.life))
+	c.Rand = kernel.Stream(h.world.seed, fmt.Sprintf("client agent %s %d", h.name, p.generation))
 	c.Trace = func(e swim.TraceEvent) {
 		h.world.check.Traced(h, &e)
-		h.world.say(h.name, "swim: %s", e.What)
+		h.world.logf(h.name, "swim: %s", e.What)
 	}
 	pool, err := swim.New(p.now(), c)
 	p.core = clientAgent{pool}
 	return err
 }
 
-func describe(s raft.Stored) string {
+func describeStored(s raft.Stored) string {
 	if s.Hard == (raft.HardState{}) && len(s.Entries) == 0 {
 		return "the disk is empty"
 	}
@@ -132,16 +132,16 @@ func (p *process) config() server.Config {
 		ID: h.id, Name: h.name, Datacenter: h.datacenter(), Addr: h.address(), Build: "sim",
 		Bootstrap: h.spec.bootstrap, Expect: h.spec.expect, HoldBootstrap: true,
 		Gossip: p.gossipConfig(),
-		Rand:   kernel.Stream(h.world.seed, fmt.Sprintf("server %s %d", h.name, p.life)),
+		Rand:   kernel.Stream(h.world.seed, fmt.Sprintf("server %s %d", h.name, p.generation)),
 		Trace: func(e server.TraceEvent) {
 			if e.Gossip != nil {
 				h.world.check.Traced(h, e.Gossip)
 			}
-			h.world.say(h.name, "%s", e.What)
+			h.world.logf(h.name, "%s", e.What)
 		},
 	}
 	c.Raft.MaxAppendBytes = h.spec.append
-	h.timing.apply(&c.Raft)
+	h.timing.applyRaft(&c.Raft)
 	if n := h.spec.snapshot; n > 0 {
 		c.SnapshotEntries, c.SnapshotInterval = uint64(n), -1
 		c.Raft.KeepEntries = max(1, n/4)
@@ -156,7 +156,7 @@ func (p *process) gossipConfig() swim.Config {
 	if p.host.world.datacenters > 0 {
 		c.Label = p.host.datacenter()
 	}
-	p.hurry = p.host.timing.hurry(&c)
+	p.gossipSpeedup = p.host.timing.applyGossip(&c)
 	c.ReapAfter = cmp.Or(p.host.timing.reap, c.ReapAfter)
 	p.gossip = c
 	return c
@@ -164,8 +164,8 @@ func (p *process) gossipConfig() swim.Config {
 
 // now returns what the agent's clock shows.
 func (p *process) now() time.Duration {
-	if p.cpu != nil && p.cpu.asleep != nil {
-		return p.clock.local(p.cpu.asleep.since)
+	if p.cpu != nil && p.cpu.suspended != nil {
+		return p.clock.local(p.cpu.suspended.since)
 	}
 	return p.clock.local(p.host.world.now)
 }
@@ -173,10 +173,10 @@ func (p *process) now() time.Duration {
 // checkDrift checks, at the end of a process that ran for more than a second,
 // that a drift of its clock had an effect.
 func (p *process) checkDrift() {
-	if passed := p.host.world.now - p.clock.start; p.clock.drift != 0 && passed > time.Second {
-		d := p.host.skew.drifted
+	if elapsed := p.host.world.now - p.clock.start; p.clock.drift != 0 && elapsed > time.Second {
+		d := p.host.skew.driftCause
 		d.fire()
-		if p.now() != p.clock.offset+passed {
+		if p.now() != p.clock.offset+elapsed {
 			d.effect()
 		}
 	}
@@ -185,7 +185,7 @@ func (p *process) checkDrift() {
 // checkOffset checks, at the start of a process, that an offset of its clock
 // had an effect.
 func (p *process) checkOffset() {
-	if d := p.host.skew.shifted; d != nil {
+	if d := p.host.skew.offsetCause; d != nil {
 		d.fire()
 		if p.now() != 0 {
 			d.effect()
@@ -197,37 +197,37 @@ func (p *process) checkOffset() {
 // while it runs. A monotonic clock never goes back.
 func (p *process) jump(d time.Duration) {
 	p.clock.offset += d
-	if p.wake > 0 {
-		p.wake = never
-		p.arm()
+	if p.nextTick > 0 {
+		p.nextTick = never
+		p.scheduleTick()
 	}
 }
 
 // alive reports whether the process is still running.
 func (p *process) alive() bool { return p.host.proc == p }
 
-// later calls do after d, if the process is still running then.
-func (p *process) later(d time.Duration, do func()) {
+// after calls do after d, if the process is still running then.
+func (p *process) after(d time.Duration, do func()) {
 	p.host.world.after(d, func() {
 		if p.alive() {
-			p.turn(do)
+			p.runOrEnqueue(do)
 		}
 	})
 }
 
-// carryOut takes the effects that the core asks for and carries them out:
+// applyEffects takes the effects that the core asks for and carries them out:
 // writes, messages, answers. It must be called after every event that the core
 // handled, or through handled after a burst of them. The checkers see each effect
 // on its way.
-func (p *process) carryOut() {
+func (p *process) applyEffects() {
 	w := p.host.world
 	e := p.core.Effects(p.now())
 	p.burst.events = 0
 	if p.server != nil {
-		p.noteChanges(e.Writes)
+		p.reportChanges(e.Writes)
 		w.check.Wrote(p, &e)
 		p.store.queue.Submit(&e)
-		p.store.next()
+		p.store.runJobs()
 		for _, wake := range e.Wake {
 			wake()
 		}
@@ -242,13 +242,13 @@ func (p *process) carryOut() {
 	for _, s := range e.Streams {
 		w.startExchange(p, s)
 	}
-	p.wan.carryOut(e.Events)
+	p.wan.applyEffects(e.Events)
 	w.check.Gossiped(p, e.Packets)
 	p.ticking = false
 	if len(e.Events) > 0 {
 		ms := p.core.Members()
-		p.remember(ms)
-		p.keeper.members(ms, e.Events)
+		p.saveKnownHosts(ms)
+		p.registry.updateMembers(ms, e.Events)
 		w.countFalseDeaths(e.Events)
 	}
 	w.check.News(p, e.Events)
@@ -256,50 +256,50 @@ func (p *process) carryOut() {
 	if p.server != nil {
 		w.check.After(p)
 	}
-	p.answer(e.Answers)
-	p.cpu.spend(w.now)
-	p.joining.take(p, e.Joins)
+	p.deliverResponses(e.Responses)
+	p.cpu.charge(w.now)
+	p.joiner.handleResults(p, e.Joins)
 	switch {
 	case e.Fatal != nil:
-		w.Fail(ruleGivesUp, []string{p.host.name}, "%v", e.Fatal)
+		w.Fail(ruleNoFatalError, []string{p.host.name}, "%v", e.Fatal)
 	case e.Left:
 		p.host.left = true
 		p.host.kill("it has left")
 		p.host.known = nil // when it returns, it joins only the hosts in its configuration
-	case e.Resigned:
+	case e.ReadyToStop:
 		p.host.kill("it has resigned")
-		if p.host.restarts || p.host.again {
+		if p.host.autoRestart || p.host.restartPending {
 			p.host.boot()
 		}
 	default:
-		p.arm()
+		p.scheduleTick()
 	}
 }
 
-func (p *process) answer(answers []server.Answer) {
-	for _, a := range answers {
-		done, ok := p.waiting[a.ID]
+func (p *process) deliverResponses(responses []server.Response) {
+	for _, resp := range responses {
+		done, ok := p.pending[resp.ID]
 		if !ok {
-			p.host.world.Fail(check.RuleOneAnswer, []string{p.host.name}, "request %d has another one: %+v", a.ID, a)
+			p.host.world.Fail(check.RuleOneAnswer, []string{p.host.name}, "request %d has another one: %+v", resp.ID, resp)
 			return
 		}
-		delete(p.waiting, a.ID)
-		done(a)
+		delete(p.pending, resp.ID)
+		done(resp)
 	}
 }
 
 // deadline returns when the next tick is due, by the clock of the process.
 func (p *process) deadline() time.Duration {
-	return min(p.core.Deadline(), p.keeper.due, p.wan.deadline())
+	return min(p.core.Deadline(), p.registry.deadline, p.wan.deadline())
 }
 
-// arm puts the next tick on the queue, unless an earlier tick is there.
-func (p *process) arm() {
-	if due := p.clock.world(p.deadline()); due < p.wake {
-		p.wake = max(due, p.host.world.now)
-		wake := p.wake
-		p.host.world.at(wake, func() {
-			if p.alive() && p.wake == wake {
+// scheduleTick puts the next tick on the queue, unless an earlier tick is there.
+func (p *process) scheduleTick() {
+	if due := p.clock.world(p.deadline()); due < p.nextTick {
+		p.nextTick = max(due, p.host.world.now)
+		tickAt := p.nextTick
+		p.host.world.at(tickAt, func() {
+			if p.alive() && p.nextTick == tickAt {
 				p.tick()
 			}
 		})
@@ -310,37 +310,37 @@ func (p *process) arm() {
 // was put on the queue, tick only puts the next one there.
 func (p *process) tick() {
 	if p.busy() {
-		p.wake = 0 // so that arm adds no other tick
-		p.wait(p.tick)
+		p.nextTick = 0 // so that arm adds no other tick
+		p.enqueue(p.tick)
 		return
 	}
-	p.wake = never
+	p.nextTick = never
 	now := p.now()
 	if p.deadline() <= now {
-		p.host.world.ticks(p.host)
-		p.notStuck()
+		p.host.world.recordTick(p.host)
+		p.checkNotSpinning()
 	}
 	if p.core.Deadline() <= now {
 		p.host.world.check.Gossips(p, check.Time, netip.AddrPort{}, nil)
 		p.core.Tick(now)
 		p.ticking = true
-		p.carryOut()
+		p.applyEffects()
 		p.host.world.check.Ticked(p, now)
 	}
-	if p.alive() && p.keeper.due <= now {
-		p.keeper.tick()
+	if p.alive() && p.registry.deadline <= now {
+		p.registry.tick()
 	}
 	if p.alive() && p.wan.deadline() <= now {
 		p.wan.core.Tick(now)
-		p.wan.carryOut(nil)
+		p.wan.applyEffects(nil)
 	}
 	if p.alive() {
-		p.arm()
+		p.scheduleTick()
 	}
 }
 
-// notStuck fails the run if an agent ticks again and again without time passing.
-func (p *process) notStuck() {
+// checkNotSpinning fails the run if an agent ticks again and again without time passing.
+func (p *process) checkNotSpinning() {
 	if p.tickedAt != p.host.world.now {
 		p.tickedAt, p.ticks = p.host.world.now, 0
 	}
@@ -351,56 +351,56 @@ func (p *process) notStuck() {
 
 func (p *process) undelivered(m server.PeerMessage) {
 	p.server.Undelivered(p.now(), m)
-	p.handled()
+	p.afterEvent()
 }
 
 // submit sends a write to the server. done is called once, with the answer.
-func (p *process) submit(cmd []byte, done func(server.Answer)) {
-	p.ask(done, func(id server.RequestID) {
+func (p *process) submit(cmd []byte, done func(server.Response)) {
+	p.sendRequest(done, func(id server.RequestID) {
 		p.host.world.check.Answers.Submitted(p, id)
 		p.server.Submit(p.now(), id, cmd)
 	})
 }
 
-// ask sends a request to the server. done is called once, with the answer.
-func (p *process) ask(done func(server.Answer), do func(server.RequestID)) {
+// sendRequest sends a request to the server. done is called once, with the answer.
+func (p *process) sendRequest(done func(server.Response), send func(server.RequestID)) {
 	p.nextID++
 	id := p.nextID
-	p.waiting[id] = done
-	p.turn(func() {
-		do(id)
-		p.handled()
+	p.pending[id] = done
+	p.runOrEnqueue(func() {
+		send(id)
+		p.afterEvent()
 	})
 }
 
 // read waits until the server's View is new enough for a read of this mode, as
 // the real agent does. A leader with a valid lease need not ask the other
 // servers. done is called once.
-func (p *process) read(mode state.ReadMode, done func(server.Answer)) {
+func (p *process) read(mode state.ReadMode, done func(server.Response)) {
 	p.nextID++
 	id := p.nextID
-	judge := p.host.world.check.Reads(p, mode)
-	p.waiting[id] = func(a server.Answer) {
-		judge(a.Err)
-		done(a)
+	checkRead := p.host.world.check.Reads(p, mode)
+	p.pending[id] = func(resp server.Response) {
+		checkRead(resp.Err)
+		done(resp)
 	}
-	p.turn(func() {
+	p.runOrEnqueue(func() {
 		if mode == state.Stale && p.server.LastContact(p.now()) != server.UnknownAge || mode == state.Default && p.server.Current(p.now()) {
-			p.answer([]server.Answer{{ID: id}})
+			p.deliverResponses([]server.Response{{ID: id}})
 			return
 		}
 		p.server.Barrier(p.now(), id, mode)
-		p.handled()
+		p.afterEvent()
 	})
 }
 
-// abandon ends all waiting requests with errCrashed.
-func (p *process) abandon() {
-	for _, id := range slices.Sorted(maps.Keys(p.waiting)) {
-		p.waiting[id](server.Answer{ID: id, Err: errCrashed})
+// failPending ends all waiting requests with errCrashed.
+func (p *process) failPending() {
+	for _, id := range slices.Sorted(maps.Keys(p.pending)) {
+		p.pending[id](server.Response{ID: id, Err: errCrashed})
 	}
-	p.waiting = nil
-	p.hangUp()
+	p.pending = nil
+	p.failWatches()
 }
 
 // connTo returns the connection to a host, whether or not it is open.
@@ -408,14 +408,14 @@ func (p *process) connTo(to *host) *conn {
 	c := p.conns[to.num]
 	if c == nil {
 		c = &conn{from: p, to: to}
-		c.arrives = c.pump
+		c.pumpFunc = c.pump
 		p.conns[to.num] = c
 	}
 	return c
 }
 
-// member returns the state of a host as this agent's gossip sees it.
-func (p *process) member(h *host) string {
+// memberState returns the state of a host as this agent's gossip sees it.
+func (p *process) memberState(h *host) string {
 	m, known := p.core.Member(h.name)
 	switch {
 	case h == p.host:
@@ -471,9 +471,9 @@ func (p *process) pool(port uint16) pool {
 	return p.core
 }
 
-// hears tells the checkers on what the agent is about to act in the gossip of its
+// reportGossipInput tells the checkers on what the agent is about to act in the gossip of its
 // datacenter. Package check has no rules for single messages between datacenters.
-func (p *process) hears(cause check.Cause, from netip.AddrPort, port uint16, message []byte) {
+func (p *process) reportGossipInput(cause check.Cause, from netip.AddrPort, port uint16, message []byte) {
 	if port == portGossip {
 		p.host.world.check.Gossips(p, cause, from, message)
 	}

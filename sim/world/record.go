@@ -21,13 +21,13 @@ import (
 // next: a message is received, the log is truncated, entries are appended, the
 // answer is sent.
 type recorder struct {
-	record    story.Record
-	current   int // the current event, or 0
-	unsettled int // the events before this one have their state
+	record            story.Record
+	current           int // the current event, or 0
+	firstWithoutState int // the events before this one have their state
 }
 
-// put returns do with the current event as its cause.
-func (r *recorder) put(do func()) func() {
+// withCause returns do with the current event as its cause.
+func (r *recorder) withCause(do func()) func() {
 	cause := r.current
 	return func() {
 		r.current = cause
@@ -62,10 +62,10 @@ func (r *recorder) chain(w *world, e story.Event) {
 	}
 }
 
-// settle stores the host's present state in its events since the last call.
-func (r *recorder) settle(h *host) {
-	state := stateNow(h)
-	for i := r.unsettled; i < len(r.record.Events); i++ {
+// fillState stores the host's present state in its events since the last call.
+func (r *recorder) fillState(h *host) {
+	state := currentState(h)
+	for i := r.firstWithoutState; i < len(r.record.Events); i++ {
 		if e := &r.record.Events[i]; e.Host == h.num {
 			e.State = state
 		}
@@ -74,15 +74,15 @@ func (r *recorder) settle(h *host) {
 
 // end ends the current event.
 func (r *recorder) end(w *world) {
-	for i := r.unsettled; i < len(r.record.Events); i++ {
+	for i := r.firstWithoutState; i < len(r.record.Events); i++ {
 		if e := &r.record.Events[i]; e.Host != story.World && e.State == (story.State{}) {
-			e.State = stateNow(w.hosts[e.Host])
+			e.State = currentState(w.hosts[e.Host])
 		}
 	}
-	r.current, r.unsettled = 0, len(r.record.Events)
+	r.current, r.firstWithoutState = 0, len(r.record.Events)
 }
 
-func stateNow(h *host) story.State {
+func currentState(h *host) story.State {
 	switch {
 	case h.proc == nil:
 		return story.State{}
@@ -100,17 +100,17 @@ func stateNow(h *host) story.State {
 	return s
 }
 
-// kindOf maps the kinds of host events to those of the record.
-var kindOf = [...]story.Kind{
+// storyKinds maps the kinds of host events to those of the record.
+var storyKinds = [...]story.Kind{
 	scenario.Says: story.Say, scenario.Starts: story.Start, scenario.Crashes: story.Crash, scenario.Stops: story.Stop, scenario.Stands: story.Stand,
 	scenario.Votes: story.Vote, scenario.Leads: story.Lead, scenario.Yields: story.Yield, scenario.Follows: story.Follow,
 	scenario.Truncates: story.Truncate, scenario.Appends: story.Append, scenario.Commits: story.Commit,
 	scenario.Applies: story.Apply, scenario.Snapshots: story.Snapshot,
 }
 
-// hostEvent adds an event of a host.
-func (r *recorder) hostEvent(h *host, m hostEvent) {
-	e := story.Event{Host: h.num, Peer: story.World, Kind: kindOf[m.kind], Text: m.String()}
+// addHostEvent adds an event of a host.
+func (r *recorder) addHostEvent(h *host, m hostEvent) {
+	e := story.Event{Host: h.num, Peer: story.World, Kind: storyKinds[m.kind], Text: m.String()}
 	switch m.kind {
 	case scenario.Says:
 		if r.record.Detailed {
@@ -128,36 +128,36 @@ func (r *recorder) hostEvent(h *host, m hostEvent) {
 	r.chain(h.world, e)
 }
 
-// sends records that a message is sent. It returns the number of the event, to
+// recordSend records that a message is sent. It returns the number of the event, to
 // which the message's arrival or loss refers. what describes the message.
-func (w *world) sends(from, to *host, what func() (string, story.About)) int {
+func (w *world) recordSend(from, to *host, describe func() (string, story.About)) int {
 	if w.record == nil {
 		return 0
 	}
-	text, about := what()
+	text, about := describe()
 	return w.record.add(w, story.Event{Host: from.num, Peer: to.num, Kind: story.Send, Text: text, About: about})
 }
 
-// receives records that a message has arrived. That is the cause of what follows.
-func (w *world) receives(sent int, from, to *host) {
-	if w.record == nil || sent == 0 {
+// recordReceive records that a message has arrived. That is the cause of what follows.
+func (w *world) recordReceive(sendEvent int, from, to *host) {
+	if w.record == nil || sendEvent == 0 {
 		return
 	}
-	s := w.record.record.Event(sent)
-	w.record.begin(w, story.Event{Cause: sent, Host: to.num, Peer: from.num, Kind: story.Receive, Text: s.Text, About: s.About})
+	s := w.record.record.Event(sendEvent)
+	w.record.begin(w, story.Event{Cause: sendEvent, Host: to.num, Peer: from.num, Kind: story.Receive, Text: s.Text, About: s.About})
 }
 
-// drops records that a message will not arrive, and why.
-func (w *world) drops(sent int, why string) {
-	if w.record == nil || sent == 0 {
+// recordDrop records that a message will not arrive, and why.
+func (w *world) recordDrop(sendEvent int, reason string) {
+	if w.record == nil || sendEvent == 0 {
 		return
 	}
-	s := w.record.record.Event(sent)
-	w.record.add(w, story.Event{Cause: sent, Host: s.Host, Peer: s.Peer, Kind: story.Drop, Text: why, About: s.About})
+	s := w.record.record.Event(sendEvent)
+	w.record.add(w, story.Event{Cause: sendEvent, Host: s.Host, Peer: s.Peer, Kind: story.Drop, Text: reason, About: s.About})
 }
 
-// links records that a link was cut or healed.
-func (w *world) links(l *link) {
+// recordLinkChange records that a link was cut or healed.
+func (w *world) recordLinkChange(l *link) {
 	if w.record == nil {
 		return
 	}
@@ -168,66 +168,66 @@ func (w *world) links(l *link) {
 	w.record.add(w, story.Event{Host: l.from.num, Peer: l.to.num, Kind: kind, Text: fmt.Sprintf(text, l.to.name)})
 }
 
-// stalls records that a message waits because its link is cut.
-func (w *world) stalls(sent int) {
-	if w.record == nil || sent == 0 {
+// recordStall records that a message waits because its link is cut.
+func (w *world) recordStall(sendEvent int) {
+	if w.record == nil || sendEvent == 0 {
 		return
 	}
-	s := w.record.record.Event(sent)
-	w.record.add(w, story.Event{Cause: sent, Host: s.Host, Peer: s.Peer, Kind: story.Stall, Text: "the link is cut", About: s.About})
+	s := w.record.record.Event(sendEvent)
+	w.record.add(w, story.Event{Cause: sendEvent, Host: s.Host, Peer: s.Peer, Kind: story.Stall, Text: "the link is cut", About: s.About})
 }
 
-// ticks records that an agent's deadline is due.
-func (w *world) ticks(h *host) { w.begins(h, story.Tick, "a deadline is due") }
+// recordTick records that an agent's deadline is due.
+func (w *world) recordTick(h *host) { w.recordCause(h, story.Tick, "a deadline is due") }
 
-// syncs records that a host's disk has made its writes durable.
-func (w *world) syncs(h *host) { w.begins(h, story.Sync, "has synced its writes") }
+// recordSync records that a host's disk has made its writes durable.
+func (w *world) recordSync(h *host) { w.recordCause(h, story.Sync, "has synced its writes") }
 
-func (w *world) begins(h *host, kind story.Kind, text string) {
+func (w *world) recordCause(h *host, kind story.Kind, text string) {
 	if w.record != nil {
 		w.record.begin(w, story.Event{Host: h.num, Peer: story.World, Kind: kind, Text: text})
 	}
 }
 
-// steps records a step of the scenario.
-func (w *world) steps(text string) {
+// recordStep records a step of the scenario.
+func (w *world) recordStep(text string) {
 	if w.record != nil {
 		w.record.begin(w, story.Event{Host: story.World, Peer: story.World, Kind: story.Step, Text: text})
 	}
 }
 
-// asks records that a client's request arrives at a server.
-func (w *world) asks(op *history.Op, at *host) {
+// recordOpRequest records that a client's request arrives at a server.
+func (w *world) recordOpRequest(op *history.Op, target *host) {
 	if w.record != nil {
-		op.Event = w.record.add(w, story.Event{Host: at.num, Peer: story.World, Kind: story.Ask, Text: op.Request(), About: story.About{Key: op.Key}})
+		op.Event = w.record.add(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Ask, Text: op.Request(), About: story.About{Key: op.Key}})
 		w.record.current = op.Event
 	}
 }
 
-// answers records the answer that a client received.
-func (w *world) answers(op *history.Op, by *host) {
+// recordOpResponse records the answer that a client received.
+func (w *world) recordOpResponse(op *history.Op, from *host) {
 	if w.record == nil {
 		return
 	}
 	w.record.add(w, story.Event{
-		Host: by.num, Peer: story.World, Kind: story.Answer, Text: op.String(),
+		Host: from.num, Peer: story.World, Kind: story.Answer, Text: op.String(),
 		About: story.About{Key: op.Key, First: op.Index, Last: op.Index, Asked: op.Event, Failed: op.Outcome != history.Acked},
 	})
 }
 
-// inquires records that a client asks an agent for a prepared query. It returns the
+// recordQuery records that a client asks an agent for a prepared query. It returns the
 // function that records the answer.
-func (w *world) inquires(at *host, name string) (answered func(check.Answer)) {
+func (w *world) recordQuery(target *host, name string) (recordResponse func(check.Answer)) {
 	if w.record == nil {
 		return func(check.Answer) {}
 	}
-	what := "query " + name + " via " + at.name
-	asked := w.record.add(w, story.Event{Host: at.num, Peer: story.World, Kind: story.Ask, Text: what})
-	w.record.current = asked
+	text := "query " + name + " via " + target.name
+	requestID := w.record.add(w, story.Event{Host: target.num, Peer: story.World, Kind: story.Ask, Text: text})
+	w.record.current = requestID
 	return func(a check.Answer) {
 		w.record.add(w, story.Event{
-			Host: at.num, Peer: story.World, Kind: story.Answer, Text: what + ": " + a.String(),
-			About: story.About{Asked: asked, Failed: a.Err != nil || len(a.Places) == 0},
+			Host: target.num, Peer: story.World, Kind: story.Answer, Text: text + ": " + a.String(),
+			About: story.About{Asked: requestID, Failed: a.Err != nil || len(a.Places) == 0},
 		})
 	}
 }
@@ -257,7 +257,7 @@ func peerAbout(b server.PeerBody) story.About {
 func ConditionFor(k story.Kind) string {
 	switch k {
 	case story.Lead, story.Vote, story.Append, story.Commit, story.Crash, story.Stop, story.Start, story.Yield, story.Truncate, story.Snapshot:
-		i := slices.Index(kindOf[:], k)
+		i := slices.Index(storyKinds[:], k)
 		return scenario.KindNames[i]
 	}
 	return ""
@@ -283,14 +283,14 @@ func ExplainRun(s *scenario.Scenario, o Options, r Result) (*story.Explanation, 
 	case r.Record == nil:
 		return Explain(s, o)
 	}
-	return story.Explain(r.Record, r.Failure.breach(r.Record)), r, nil
+	return story.Explain(r.Record, r.Failure.toBreach(r.Record)), r, nil
 }
 
-// breach converts a failure to the form that package story explains.
-func (f *Failure) breach(r *story.Record) story.Breach {
-	law := f.Law()
+// toBreach converts a failure to the form that package story explains.
+func (f *Failure) toBreach(r *story.Record) story.Breach {
+	rule := f.Law()
 	b := story.Breach{
-		Rule: f.Rule, Section: law.Section, Says: law.Says, Detail: f.Detail,
+		Rule: f.Rule, Section: rule.Section, Says: rule.Says, Detail: f.Detail,
 		Where: "sim/" + f.Where(), Replay: f.Replay, At: f.At, Event: f.event,
 	}
 	for _, name := range f.Hosts {

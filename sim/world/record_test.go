@@ -9,8 +9,8 @@ import (
 	"praetor/sim/story"
 )
 
-// recorded plays a scenario and returns all that happened in it.
-func recorded(t *testing.T, text string) *story.Record {
+// recordRun plays a scenario and returns all that happened in it.
+func recordRun(t *testing.T, text string) *story.Record {
 	t.Helper()
 	s, err := scenario.Parse("recorded", text)
 	if err != nil {
@@ -23,10 +23,10 @@ func recorded(t *testing.T, text string) *story.Record {
 	return r.Record
 }
 
-const aWrite = "servers 3 expect=3\nexpect leader n1 within 5s\nexpect members 3 alive within 5s\nwait 1s\nput color red via n2\n"
+const singleWrite = "servers 3 expect=3\nexpect leader n1 within 5s\nexpect members 3 alive within 5s\nwait 1s\nput color red via n2\n"
 
-// TestRecordingChangesNothing: a run that is recorded is the same run.
-func TestRecordingChangesNothing(t *testing.T) {
+// TestRecordingDoesNotChangeRun: a run that is recorded is the same run.
+func TestRecordingDoesNotChangeRun(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs random scenarios twice")
 	for seed := uint64(1); seed <= testdepth.Pick[uint64](1, 1, 3); seed++ {
 		s := random.Scenario(random.All, seed)
@@ -34,9 +34,9 @@ func TestRecordingChangesNothing(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		kept, err := Play(s, Options{Seed: seed, Record: true})
-		if err != nil || kept.Hash != plain.Hash || kept.Record == nil || plain.Record != nil {
-			t.Errorf("seed %d: hash %s recorded, %s not (%v)", seed, kept.Hash, plain.Hash, err)
+		recorded, err := Play(s, Options{Seed: seed, Record: true})
+		if err != nil || recorded.Hash != plain.Hash || recorded.Record == nil || plain.Record != nil {
+			t.Errorf("seed %d: hash %s recorded, %s not (%v)", seed, recorded.Hash, plain.Hash, err)
 		}
 	}
 }
@@ -44,7 +44,7 @@ func TestRecordingChangesNothing(t *testing.T) {
 // TestEachEventComesAfterItsCause: numbers count up, times do not fall, and a
 // cause is an earlier event; a message arrives where it was sent to.
 func TestEachEventComesAfterItsCause(t *testing.T) {
-	r := recorded(t, aWrite+"crash n1\nwait 5s\nrestart n1\ncut n2 n3\nwait 5s\n")
+	r := recordRun(t, singleWrite+"crash n1\nwait 5s\nrestart n1\ncut n2 n3\nwait 5s\n")
 	seen := map[story.Kind]int{}
 	for i, e := range r.Events {
 		seen[e.Kind]++
@@ -65,16 +65,16 @@ func TestEachEventComesAfterItsCause(t *testing.T) {
 	}
 }
 
-// TestTheCausesOfAnAnswerLeadToItsRequest: from what a client is told the causes
+// TestResponseCausesLeadToRequest: from what a client is told the causes
 // go back through the messages to what it asked for.
-func TestTheCausesOfAnAnswerLeadToItsRequest(t *testing.T) {
-	r := recorded(t, aWrite)
-	answer := &r.Events[len(r.Events)-1]
-	for answer.Kind != story.Answer {
-		answer = r.Event(answer.ID - 1)
+func TestResponseCausesLeadToRequest(t *testing.T) {
+	r := recordRun(t, singleWrite)
+	resp := &r.Events[len(r.Events)-1]
+	for resp.Kind != story.Answer {
+		resp = r.Event(resp.ID - 1)
 	}
 	hops := map[story.Kind]int{}
-	e := answer
+	e := resp
 	for e.Cause != 0 {
 		e = r.Event(e.Cause)
 		hops[e.Kind]++
@@ -82,7 +82,7 @@ func TestTheCausesOfAnAnswerLeadToItsRequest(t *testing.T) {
 	if e.Kind != story.Step || hops[story.Ask] != 1 || hops[story.Receive] < 4 || hops[story.Sync] == 0 {
 		t.Errorf("the answer goes back to %+v over %v", *e, hops)
 	}
-	if answer.About.Asked == 0 || r.Event(answer.About.Asked).Kind != story.Ask {
-		t.Errorf("%+v answers no request", *answer)
+	if resp.About.Asked == 0 || r.Event(resp.About.Asked).Kind != story.Ask {
+		t.Errorf("%+v answers no request", *resp)
 	}
 }

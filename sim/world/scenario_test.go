@@ -48,9 +48,9 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// TestScenariosHoldWithOtherSeeds: a story is about what happens, not about
+// TestScenariosPassWithOtherSeeds: a story is about what happens, not about
 // when, so it must end well with any seed.
-func TestScenariosHoldWithOtherSeeds(t *testing.T) {
+func TestScenariosPassWithOtherSeeds(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs every scenario three more times")
 	for _, name := range scenario.Names() {
 		t.Run(name, func(t *testing.T) {
@@ -74,7 +74,7 @@ func lastLines(s string, n int) string {
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
-func TestEveryScenarioOpensWithATitleAndAReason(t *testing.T) {
+func TestEveryScenarioHasTitle(t *testing.T) {
 	for _, name := range scenario.Names() {
 		s, err := scenario.Load(name)
 		if err != nil {
@@ -86,7 +86,7 @@ func TestEveryScenarioOpensWithATitleAndAReason(t *testing.T) {
 	}
 }
 
-func TestAMalformedStepIsRefusedByLineAndReason(t *testing.T) {
+func TestMalformedStepErrors(t *testing.T) {
 	for text, want := range map[string]string{
 		"servers 3\nfly n1":                      `line 2: "fly n1": there is no step "fly"`,
 		"servers":                                `line 1: "servers": N is missing`,
@@ -124,16 +124,16 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// TestEveryStepDoesSomething: what the language knows, the world can do.
-func TestEveryStepDoesSomething(t *testing.T) {
-	if can := slices.Sorted(maps.Keys(actions)); !slices.Equal(can, scenario.Verbs()) {
-		t.Errorf("the world does %q, the language has %q", can, scenario.Verbs())
+// TestEveryVerbHasAnAction: what the language knows, the world can do.
+func TestEveryVerbHasAnAction(t *testing.T) {
+	if got := slices.Sorted(maps.Keys(actions)); !slices.Equal(got, scenario.Verbs()) {
+		t.Errorf("the world does %q, the language has %q", got, scenario.Verbs())
 	}
 }
 
-// TestTimesCountFromTheLastMark: a step behind a mark waits for its time from
+// TestStepTimesAreRelativeToLastMark: a step behind a mark waits for its time from
 // there on.
-func TestTimesCountFromTheLastMark(t *testing.T) {
+func TestStepTimesAreRelativeToLastMark(t *testing.T) {
 	s, err := scenario.Parse("marked", "at 5s mark here\nat 2s mark there\nat 1s wait 1s")
 	if err != nil {
 		t.Fatal(err)

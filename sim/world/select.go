@@ -10,9 +10,9 @@ import (
 
 // leader returns the server that leads, in the newest term if several believe
 // that they do, or nil.
-func (p *player) leader() *host {
+func (p *runner) leader() *host {
 	var best *host
-	for _, h := range p.liveIn(p.group) {
+	for _, h := range p.runningServersIn(p.group) {
 		st := h.proc.server.Status()
 		if st.Leading && (best == nil || st.Term > best.proc.server.Status().Term) {
 			best = h
@@ -21,8 +21,8 @@ func (p *player) leader() *host {
 	return best
 }
 
-// vacant reports whether a step is aimed at a role that nobody has.
-func (p *player) vacant(st scenario.Step) bool {
+// roleVacant reports whether a step is aimed at a role that nobody has.
+func (p *runner) roleVacant(st scenario.Step) bool {
 	for _, word := range st.Args {
 		if slices.Contains(roles, word) {
 			if hs, err := p.hostsOf(word); err == nil && len(hs) == 0 {
@@ -49,60 +49,60 @@ var roles = []string{"leader", "follower", "followers"}
 //	zone1      every host of the group in that site; zone2, zone3
 //	dc1        every host in that datacenter; dc2 and so on
 //	it         who said what a "when" waited for
-func (p *player) hostsOf(word string) ([]*host, error) {
+func (p *runner) hostsOf(word string) ([]*host, error) {
 	switch word {
 	case "all":
 		return p.members(), nil
 	case "servers", "agents":
 		return slices.DeleteFunc(p.members(), func(h *host) bool { return h.spec.client != (word == "agents") }), nil
 	case "it":
-		if p.it == nil {
+		if p.triggerHost == nil {
 			return nil, fmt.Errorf("it is nobody: no trap was sprung")
 		}
-		return someone(p.it), nil
+		return listOf(p.triggerHost), nil
 	case "zone1", "zone2", "zone3":
 		site := int(word[4] - '1')
 		return slices.DeleteFunc(p.members(), func(h *host) bool { return h.site() != site }), nil
 	case "leader":
-		return someone(p.leader()), nil
+		return listOf(p.leader()), nil
 	case "follower", "followers":
 		l := p.leader()
-		fs := slices.DeleteFunc(p.liveIn(p.group), func(h *host) bool { return h == l })
+		fs := slices.DeleteFunc(p.runningServersIn(p.group), func(h *host) bool { return h == l })
 		if word == "follower" {
 			fs = fs[:min(1, len(fs))]
 		}
 		return fs, nil
 	case "longest":
-		return someone(p.longestDown()), nil
+		return listOf(p.longestDown()), nil
 	}
 	if dc := p.datacenterNamed(word); dc > 0 {
 		return inGroup(slices.Clone(p.hosts), dc), nil
 	}
-	return p.named(word)
+	return p.hostsByName(word)
 }
 
 // longestDown returns the host that has been down for the longest time.
-func (p *player) longestDown() *host {
+func (p *runner) longestDown() *host {
 	var first *host
 	for _, h := range p.members() {
-		if h.proc == nil && !h.left && (first == nil || h.stopped < first.stopped) {
+		if h.proc == nil && !h.left && (first == nil || h.stoppedAt < first.stoppedAt) {
 			first = h
 		}
 	}
 	return first
 }
 
-// someone returns a list with h, or an empty one if h is nil. So a fault that
+// listOf returns a list with h, or an empty one if h is nil. So a fault that
 // is aimed at the leader does nothing while there is none.
-func someone(h *host) []*host {
+func listOf(h *host) []*host {
 	if h == nil {
 		return nil
 	}
 	return []*host{h}
 }
 
-func (p *player) named(word string) ([]*host, error) {
-	if first, rest, several := strings.Cut(word, ","); several {
+func (p *runner) hostsByName(word string) ([]*host, error) {
+	if first, rest, isList := strings.Cut(word, ","); isList {
 		hs, err := p.hostsOf(first)
 		if err != nil {
 			return nil, err
@@ -117,8 +117,8 @@ func (p *player) named(word string) ([]*host, error) {
 	return []*host{h}, nil
 }
 
-// one returns the host that a word stands for, which must be one that runs.
-func (p *player) one(word string) (*host, error) {
+// oneRunningHost returns the host that a word stands for, which must be one that runs.
+func (p *runner) oneRunningHost(word string) (*host, error) {
 	hs, err := p.hostsOf(word)
 	if err != nil {
 		return nil, err
@@ -130,15 +130,15 @@ func (p *player) one(word string) (*host, error) {
 }
 
 // members returns the hosts of the group.
-func (p *player) members() []*host {
+func (p *runner) members() []*host {
 	return slices.DeleteFunc(slices.Clone(p.world.hosts), func(h *host) bool { return h.group != p.group })
 }
 
-// liveIn returns the servers of a group that run.
-func (w *world) liveIn(group int) []*host { return inGroup(w.live(), group) }
+// runningServersIn returns the servers of a group that run.
+func (w *world) runningServersIn(group int) []*host { return inGroup(w.runningServers(), group) }
 
-// upIn returns the hosts of a group whose agents run.
-func (w *world) upIn(group int) []*host { return inGroup(w.up(), group) }
+// runningAgentsIn returns the hosts of a group whose agents run.
+func (w *world) runningAgentsIn(group int) []*host { return inGroup(w.runningAgents(), group) }
 
 func inGroup(hs []*host, group int) []*host {
 	return slices.DeleteFunc(hs, func(h *host) bool { return h.group != group })

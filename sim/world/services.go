@@ -11,71 +11,71 @@ import (
 	"praetor/sim/internal/workload"
 )
 
-// maintain puts the host, or a service on it, into maintenance or takes it out.
+// setMaintenance puts the host, or a service on it, into maintenance or takes it out.
 // It reports whether there is an agent.
-func (h *host) maintain(id string, on bool) (bool, error) {
+func (h *host) setMaintenance(id string, on bool) (bool, error) {
 	if h.proc == nil {
 		return false, nil
 	}
 	const reason = "somebody works on it"
-	err := h.proc.keeper.change(func(now time.Duration, s *local.State) error {
-		return s.Maintenance(now, id, on, reason)
+	err := h.proc.registry.update(func(now time.Duration, s *local.State) error {
+		return s.SetMaintenance(now, id, on, reason)
 	})
 	if err != nil {
 		return true, err
 	}
-	h.maintained[id], h.changed = on, h.world.now
+	h.inMaintenance[id], h.changedAt = on, h.world.now
 	if !on {
-		return true, h.saved.remove(maintenanceOf(id))
+		return true, h.saved.remove(maintenanceKey(id))
 	}
 	b, err := local.EncodeCheck(local.MaintenanceCheck(id, reason))
 	if err != nil {
 		return true, err
 	}
-	return true, h.saved.put(maintenanceOf(id), b)
+	return true, h.saved.put(maintenanceKey(id), b)
 }
 
-// maintenanceOf returns the name under which the maintenance of a service, or of
+// maintenanceKey returns the name under which the maintenance of a service, or of
 // the host, is saved while it lasts.
-func maintenanceOf(id string) string { return "maintenance " + id }
+func maintenanceKey(id string) string { return "maintenance " + id }
 
-// forget deletes the saved state of an agent that is down. Its apps are no longer
+// clearSavedState deletes the saved state of an agent that is down. Its apps are no longer
 // registered.
-func (h *host) forget() {
-	h.saved, h.home = newRegistrations(), roster.Home{}
+func (h *host) clearSavedState() {
+	h.saved, h.ownCluster = newRegistrations(), roster.ClusterIdentity{}
 	h.world.check.Homes.Forgot(h)
 	for _, a := range h.apps {
-		a.known, a.since = 0, h.world.now
+		a.registeredAt, a.since = 0, h.world.now
 	}
-	clear(h.maintained)
+	clear(h.inMaintenance)
 }
 
 // install begins to run an instance and registers it as soon as there is an
 // agent.
 func (h *host) install(def local.Service) (*app, error) {
-	def, err := h.complete(def)
+	def, err := h.withDefaults(def)
 	if err != nil {
 		return nil, err
 	}
 	a := &app{host: h, def: def, status: catalog.Passing, since: h.world.now}
 	h.apps = append(h.apps, a)
-	a.enroll()
+	a.registerWithRetry()
 	return a, nil
 }
 
-// enrollAgain is how long whoever installs an instance waits for its agent.
-const enrollAgain = time.Second
+// registerRetryDelay is how long whoever installs an instance waits for its agent.
+const registerRetryDelay = time.Second
 
-// enroll registers an instance with its agent, sooner or later.
-func (a *app) enroll() {
+// registerWithRetry registers an instance with its agent, sooner or later.
+func (a *app) registerWithRetry() {
 	ok, err := a.host.register(a.def)
 	if ok && a.host.world.requests != nil {
-		a.host.world.made(a.registration())
+		a.host.world.logRequest(a.registerStep())
 	}
 	if err != nil {
-		a.host.world.say(a.host.name, "agent: %v", err)
+		a.host.world.logf(a.host.name, "agent: %v", err)
 	} else if !ok {
-		a.host.world.after(enrollAgain, a.enroll)
+		a.host.world.after(registerRetryDelay, a.registerWithRetry)
 	}
 }
 
@@ -86,15 +86,15 @@ var ruleFlap = check.NewRule("no flap deregisters a healthy service", "praetor, 
 // the checkers compare what the agent and the catalog say. It keeps running
 // while the agent is down.
 type app struct {
-	host   *host
-	def    local.Service
-	status string        // what whoever looks at it finds
-	silent bool          // it does not report to its TTL check
-	since  time.Duration // status and silent are as they are
-	beats  int           // how often it began to report at intervals
-	well   time.Duration // when its agent was last told that it is not critical
-	turns  int           // how often somebody has set its health, also to the same
-	known  time.Duration // when it was registered with the agent; 0: it is not
+	host           *host
+	def            local.Service
+	status         string        // what whoever looks at it finds
+	silent         bool          // it does not report to its TTL check
+	since          time.Duration // status and silent are as they are
+	heartbeatEpoch int           // how often it began to report at intervals
+	healthyAt      time.Duration // when its agent was last told that it is not critical
+	statusUpdates  int           // how often somebody has set its health, also to the same
+	registeredAt   time.Duration // when it was registered with the agent; 0: it is not
 }
 
 // app returns the instance with the ID, or nil.
@@ -115,9 +115,9 @@ func (a *app) check() *local.Check {
 	return &a.def.Checks[0]
 }
 
-// complete fills in what a definition leaves open. Each instance has a port of
+// withDefaults fills in what a definition leaves open. Each instance has a port of
 // its own, so that an answer of DNS says which one it means.
-func (h *host) complete(def local.Service) (local.Service, error) {
+func (h *host) withDefaults(def local.Service) (local.Service, error) {
 	def, _, err := def.Normalized()
 	if def.Spec.Port == 0 {
 		def.Spec.Port = 8000 + len(h.apps)
@@ -134,7 +134,7 @@ func (h *host) register(def local.Service) (bool, error) {
 	if h.proc == nil {
 		return false, nil
 	}
-	def, err := h.complete(def)
+	def, err := h.withDefaults(def)
 	if err != nil {
 		return false, err
 	}
@@ -142,7 +142,7 @@ func (h *host) register(def local.Service) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	err = h.proc.keeper.change(func(now time.Duration, s *local.State) error {
+	err = h.proc.registry.update(func(now time.Duration, s *local.State) error {
 		h.world.check.Registry.Registers(h.proc, def)
 		return s.AddService(now, def, false)
 	})
@@ -157,11 +157,11 @@ func (h *host) register(def local.Service) (bool, error) {
 		a = &app{host: h, status: catalog.Passing, since: h.world.now}
 		h.apps = append(h.apps, a)
 	}
-	if a.known == 0 {
-		a.well = h.world.now // a check begins anew; one that is there goes on as it was
+	if a.registeredAt == 0 {
+		a.healthyAt = h.world.now // a check begins anew; one that is there goes on as it was
 	}
-	a.def, a.known, a.since = def, h.world.now, h.world.now
-	a.report()
+	a.def, a.registeredAt, a.since = def, h.world.now, h.world.now
+	a.startTTLUpdates()
 	return true, nil
 }
 
@@ -169,80 +169,82 @@ func (h *host) register(def local.Service) (bool, error) {
 // it any more. It reports whether there is an agent that knows it.
 func (h *host) deregister(id string) (bool, error) {
 	a := h.app(id)
-	if h.proc == nil || a == nil || a.known == 0 {
+	if h.proc == nil || a == nil || a.registeredAt == 0 {
 		return false, nil
 	}
-	a.known, a.since = 0, h.world.now
-	a.beats++
-	h.forgetService(id)
-	return true, h.proc.keeper.change(func(now time.Duration, s *local.State) error { return s.RemoveService(now, id) })
+	a.registeredAt, a.since = 0, h.world.now
+	a.heartbeatEpoch++
+	h.removeSavedService(id)
+	return true, h.proc.registry.update(func(now time.Duration, s *local.State) error { return s.RemoveService(now, id) })
 }
 
-// forgetService deletes the saved state of a service, and with it its
+// removeSavedService deletes the saved state of a service, and with it its
 // maintenance and its checks.
-func (h *host) forgetService(id string) {
+func (h *host) removeSavedService(id string) {
 	h.saved.remove("service " + id)
-	h.saved.remove(maintenanceOf(id))
+	h.saved.remove(maintenanceKey(id))
 	h.saved.removeChecksOf(id)
-	delete(h.maintained, id)
+	delete(h.inMaintenance, id)
 }
 
-// reaped notes that the agent has taken an instance back by itself, as its check
+// onReaped notes that the agent has taken an instance back by itself, as its check
 // asks for: it must have been critical for so long.
-func (h *host) reaped(id string) {
-	h.forgetService(id)
+func (h *host) onReaped(id string) {
+	h.removeSavedService(id)
 	a := h.app(id)
 	if a == nil {
 		return
 	}
 	// The agent's clock may be fast by a twentieth.
-	if c := a.check(); c == nil || c.Policy.DeregisterAfter == 0 || h.world.now-a.well < c.Policy.DeregisterAfter*9/10 {
-		h.world.Fail(ruleFlap, []string{h.name}, "the agent gives %s up, and was told at %.6fs that it is not critical", id, a.well.Seconds())
+	if c := a.check(); c == nil || c.Policy.DeregisterAfter == 0 || h.world.now-a.healthyAt < c.Policy.DeregisterAfter*9/10 {
+		h.world.Fail(ruleFlap, []string{h.name}, "the agent gives %s up, and was told at %.6fs that it is not critical", id, a.healthyAt.Seconds())
 	}
-	a.known, a.since = 0, h.world.now
-	a.beats++
+	a.registeredAt, a.since = 0, h.world.now
+	a.heartbeatEpoch++
 }
 
-// told records that the agent is about to learn the app's health.
-func (a *app) told() {
+// markObserved records that the agent is about to learn the app's health.
+func (a *app) markObserved() {
 	if a.status != catalog.Critical {
-		a.well = a.host.world.now
+		a.healthyAt = a.host.world.now
 	}
 }
 
-// turn gives an instance another health, or lets it stop to report.
-func (a *app) turn(status string) {
+// setStatus gives an instance another health, or lets it stop to report.
+func (a *app) setStatus(status string) {
 	if a.silent = status == workload.Silent; !a.silent {
 		a.status = status
 	}
-	a.since, a.turns = a.host.world.now, a.turns+1
-	a.report()
+	a.since, a.statusUpdates = a.host.world.now, a.statusUpdates+1
+	a.startTTLUpdates()
 }
 
 // output returns what a check of the instance prints. It changes with each turn.
-func (a *app) output(words string) string { return words + a.status + strings.Repeat(".", a.turns%5) }
+func (a *app) output(prefix string) string {
+	return prefix + a.status + strings.Repeat(".", a.statusUpdates%5)
+}
 
-// report tells a TTL check how the instance is, now and then at half the TTL.
-func (a *app) report() {
-	a.beats++
+// startTTLUpdates tells a TTL check how the instance is, now and then at half the TTL.
+func (a *app) startTTLUpdates() {
+	a.heartbeatEpoch++
 	c := a.check()
-	if c == nil || c.Probe.Kind != local.KindTTL || a.silent || a.known == 0 {
+	if c == nil || c.Probe.Kind != local.KindTTL || a.silent || a.registeredAt == 0 {
 		return
 	}
-	beats := a.beats
-	var beat func()
-	beat = func() {
-		if a.beats != beats {
+	epoch := a.heartbeatEpoch
+	var update func()
+	update = func() {
+		if a.heartbeatEpoch != epoch {
 			return
 		}
 		if p := a.host.proc; p != nil { // else: the agent does not listen
-			a.told()
-			p.keeper.change(func(now time.Duration, s *local.State) error {
+			a.markObserved()
+			p.registry.update(func(now time.Duration, s *local.State) error {
 				a.host.world.check.Registry.Result(p, c.ID, a.status)
 				return s.Report(now, c.ID, a.status, a.output("it says that it is "))
 			})
 		}
-		a.host.world.after(c.Probe.TTL/2, beat)
+		a.host.world.after(c.Probe.TTL/2, update)
 	}
-	beat()
+	update()
 }

@@ -22,40 +22,40 @@ func (s *storage) MakeRoom() error { return nil }
 // Save writes a snapshot now, and commits it after a delay.
 func (s *storage) Save(write func() (commit func())) {
 	commit := write()
-	s.proc.later(snapshotSyncs*s.proc.host.storage.latency(), func() {
-		leave := s.proc.host.faults.enter(saving)
+	s.proc.after(snapshotSyncs*s.proc.host.storage.latency(), func() {
+		leave := s.proc.host.faults.enter(stageSave)
 		commit()
 		leave()
-		s.next()
+		s.runJobs()
 	})
 }
 
 // Saved tells the server how its snapshot ended.
 func (s *storage) Saved(meta raft.SnapshotMeta, err error, then func(raft.Index)) {
 	p := s.proc
-	if p.host.dead() {
+	if p.host.powerLost() {
 		s.fail(err)
 		return
 	}
-	p.later(0, func() {
+	p.after(0, func() {
 		if err == nil {
-			p.host.world.say(p.host.name, "snapshot: saved at %d", meta.Index)
-			p.host.happens(hostEvent{kind: scenario.Snapshots, n: uint64(meta.Index)})
+			p.host.world.logf(p.host.name, "snapshot: saved at %d", meta.Index)
+			p.host.emit(hostEvent{kind: scenario.Snapshots, n: uint64(meta.Index)})
 		}
 		then(p.server.SnapshotSaved(p.now(), meta, err))
-		p.handled()
+		p.afterEvent()
 	})
 }
 
-// loadPace is how long a server takes to make a View of a byte of a saved state.
+// loadTimePerByte is how long a server takes to make a View of a byte of a saved state.
 // The real one loads some 100 MB a second; states are smaller here by as much as
 // this is slower, so that as many things can happen meanwhile.
-const loadPace = 10 * time.Microsecond
+const loadTimePerByte = 10 * time.Microsecond
 
 // Load gives the server a saved state, after the time that it takes to read.
 func (s *storage) Load(t *server.LoadTask, src io.ReadCloser, size int64) {
 	p := s.proc
-	p.later(time.Duration(size)*loadPace, func() {
+	p.after(time.Duration(size)*loadTimePerByte, func() {
 		v, err := t.Load(src)
 		src.Close()
 		if errors.Is(err, disk.ErrIO) {
@@ -63,17 +63,17 @@ func (s *storage) Load(t *server.LoadTask, src io.ReadCloser, size int64) {
 			return
 		}
 		if old := p.server.Loaded(p.now(), t, v, err); old != nil {
-			old.Abandon()
+			old.WakeAll()
 		}
-		p.carryOut() // Loaded has published a View, which the checkers must see before any reader does
+		p.applyEffects() // Loaded has published a View, which the checkers must see before any reader does
 	})
 }
 
 // Read gives the server a part of its snapshot, after the latency of the disk.
 func (s *storage) Read(r raft.SnapshotRead, b []byte, last bool, err error) {
 	p := s.proc
-	p.later(p.host.storage.latency(), func() {
+	p.after(p.host.storage.latency(), func() {
 		p.server.SnapshotData(p.now(), r, b, last, err)
-		p.handled()
+		p.afterEvent()
 	})
 }

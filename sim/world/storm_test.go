@@ -11,7 +11,7 @@ import (
 
 // A hundred agents lose their power and start again at once: all are back within
 // seconds, and the leader stays.
-func TestAgentsThatAllStartAtOnceLeaveTheLeaderAlone(t *testing.T) {
+func TestMassRestartKeepsLeader(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it simulates 100 agents")
 	s, err := scenario.Parse("storm", `
 		servers 3 expect=3

@@ -13,28 +13,28 @@ import (
 // authenticator resolves token secrets at the agents of a world.
 type authenticator struct {
 	trust  acl.Trust
-	guards map[*process]*guard
+	states map[*process]*tokenState
 }
 
 // Identify implements workload.Authenticator.
-func (t *authenticator) Identify(at check.Agent, secret string, stale bool, judge func(acl.Identity, bool)) {
+func (t *authenticator) Identify(at check.Agent, secret string, stale bool, done func(acl.Identity, bool)) {
 	p := at.(*process)
-	if t.guards[p] == nil {
-		t.guards[p] = &guard{asking: map[string]bool{}}
+	if t.states[p] == nil {
+		t.states[p] = &tokenState{inFlight: map[string]bool{}}
 	}
-	if f, ok := p.keeper.servers.(*forwarder); ok {
-		t.atClient(f, secret, judge)
+	if f, ok := p.registry.servers.(*forwarder); ok {
+		t.resolveOnClient(f, secret, done)
 	} else {
-		t.atServer(p, secret, stale, judge)
+		t.resolveOnServer(p, secret, stale, done)
 	}
 }
 
-// guard is what one agent knows about tokens. It is the counterpart of package access.
-type guard struct {
-	confirmed bool            // a barrier has passed on this server
-	since     time.Duration   // when the last one began
-	cache     acl.Cache       // of a client agent
-	asking    map[string]bool // one question for each secret: two answers could overtake each other
+// tokenState is what one agent knows about tokens. It is the counterpart of package access.
+type tokenState struct {
+	confirmed   bool            // a barrier has passed on this server
+	confirmedAt time.Duration   // when the last one began
+	cache       acl.Cache       // of a client agent
+	inFlight    map[string]bool // one question for each secret: two answers could overtake each other
 }
 
 func identityAt(p *process, secret string) acl.Identity {
@@ -42,46 +42,46 @@ func identityAt(p *process, secret string) acl.Identity {
 	return id
 }
 
-// atServer identifies a secret after a barrier, or for a stale read by what the server has.
-func (t *authenticator) atServer(p *process, secret string, stale bool, judge func(acl.Identity, bool)) {
-	g, begun, age := t.guards[p], p.now(), acl.UnknownAge
+// resolveOnServer identifies a secret after a barrier, or for a stale read by what the server has.
+func (t *authenticator) resolveOnServer(p *process, secret string, stale bool, done func(acl.Identity, bool)) {
+	g, start, age := t.states[p], p.now(), acl.UnknownAge
 	if g.confirmed {
-		age = begun - g.since
+		age = start - g.confirmedAt
 	}
 	if stale && t.trust.Accepts(age) {
-		judge(identityAt(p, secret), false)
+		done(identityAt(p, secret), false)
 		return
 	}
-	p.read(state.Default, func(a server.Answer) {
-		if a.Err == nil {
-			g.confirmed, g.since = true, begun
-			judge(identityAt(p, secret), true)
+	p.read(state.Default, func(resp server.Response) {
+		if resp.Err == nil {
+			g.confirmed, g.confirmedAt = true, start
+			done(identityAt(p, secret), true)
 		}
 	})
 }
 
-// atClient identifies a secret from the cache, or asks a server.
-func (t *authenticator) atClient(f *forwarder, secret string, judge func(acl.Identity, bool)) {
-	g, digest, sent := t.guards[f.proc], acl.DigestOf(secret), f.proc.now()
-	known, age := g.cache.Get(digest, sent)
-	if known.Token != nil && age <= t.trust.TTL {
-		judge(known, false)
+// resolveOnClient identifies a secret from the cache, or asks a server.
+func (t *authenticator) resolveOnClient(f *forwarder, secret string, done func(acl.Identity, bool)) {
+	g, digest, start := t.states[f.proc], acl.DigestOf(secret), f.proc.now()
+	cached, age := g.cache.Get(digest, start)
+	if cached.Token != nil && age <= t.trust.TTL {
+		done(cached, false)
 		return
 	}
-	if g.asking[secret] {
+	if g.inFlight[secret] {
 		return
 	}
-	g.asking[secret] = true
-	f.ask(request{name: "resolve " + secret, reads: true, serve: func(at *process, reply func(any, error)) {
-		at.read(state.Default, func(a server.Answer) { reply(identityAt(at, secret), a.Err) })
-	}}, func(answer []byte, err error) {
-		delete(g.asking, secret)
+	g.inFlight[secret] = true
+	f.send(request{name: "resolve " + secret, readOnly: true, serve: func(at *process, reply func(any, error)) {
+		at.read(state.Default, func(a server.Response) { reply(identityAt(at, secret), a.Err) })
+	}}, func(resp []byte, err error) {
+		delete(g.inFlight, secret)
 		var id acl.Identity
-		if err == nil && json.Unmarshal(answer, &id) == nil {
-			g.cache.Put(digest, id, sent)
-			judge(id, true)
+		if err == nil && json.Unmarshal(resp, &id) == nil {
+			g.cache.Put(digest, id, start)
+			done(id, true)
 		} else if t.trust.Accepts(age) {
-			judge(known, false)
+			done(cached, false)
 		}
 	})
 }

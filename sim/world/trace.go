@@ -50,12 +50,12 @@ func (t *trace) mix(v uint64) {
 	t.hash = h ^ h>>32
 }
 
-// text adds a text to the hash.
-func (t *trace) text(s string) { t.mix(uint64(crc32.Checksum([]byte(s), castagnoli))) }
+// mixString adds a text to the hash.
+func (t *trace) mixString(s string) { t.mix(uint64(crc32.Checksum([]byte(s), castagnoli))) }
 
 // line adds a line to the trace.
-func (t *trace) line(at time.Duration, who, format string, args ...any) {
-	t.buf = formatLine(t.buf[:0], at, who, format, args...)
+func (t *trace) line(at time.Duration, source, format string, args ...any) {
+	t.buf = formatLine(t.buf[:0], at, source, format, args...)
 	t.mix(uint64(crc32.Checksum(t.buf, castagnoli)))
 	if t.out != nil {
 		t.out.Write(t.buf)
@@ -63,11 +63,11 @@ func (t *trace) line(at time.Duration, who, format string, args ...any) {
 }
 
 // note adds n to the hash, and prints it if the trace is verbose.
-func (t *trace) note(at time.Duration, who string, n workload.Event) {
+func (t *trace) note(at time.Duration, source string, n workload.Event) {
 	t.mix(uint64(at))
 	n.Mix(traceHash{t})
-	if t.shows() {
-		t.out.Write(formatLine(nil, at, who, "%v", n))
+	if t.isVerbose() {
+		t.out.Write(formatLine(nil, at, source, "%v", n))
 	}
 }
 
@@ -75,24 +75,24 @@ func (t *trace) note(at time.Duration, who string, n workload.Event) {
 type traceHash struct{ t *trace }
 
 func (h traceHash) Mix(v uint64)  { h.t.mix(v) }
-func (h traceHash) Text(s string) { h.t.text(s) }
+func (h traceHash) Text(s string) { h.t.mixString(s) }
 
-// shows reports whether messages and notes are printed.
-func (t *trace) shows() bool { return t.out != nil && t.verbose }
+// isVerbose reports whether messages and notes are printed.
+func (t *trace) isVerbose() bool { return t.out != nil && t.verbose }
 
 // message adds a message to the hash, and prints it if the trace is verbose.
 // what is called only then.
-func (t *trace) message(at time.Duration, from, to *host, data []byte, what func() string) {
+func (t *trace) message(at time.Duration, from, to *host, data []byte, describe func() string) {
 	t.mix(uint64(at))
 	t.mix(uint64(from.num)<<32 | uint64(to.num))
 	t.mix(uint64(crc32.Checksum(data, castagnoli)))
-	if t.shows() {
-		t.out.Write(formatLine(nil, at, from.name, "-> %s: %s", to.name, what()))
+	if t.isVerbose() {
+		t.out.Write(formatLine(nil, at, from.name, "-> %s: %s", to.name, describe()))
 	}
 }
 
-func formatLine(dst []byte, at time.Duration, who, format string, args ...any) []byte {
-	dst = fmt.Appendf(dst, "%12.6f  %-5s  ", at.Seconds(), who)
+func formatLine(dst []byte, at time.Duration, source, format string, args ...any) []byte {
+	dst = fmt.Appendf(dst, "%12.6f  %-5s  ", at.Seconds(), source)
 	return append(fmt.Appendf(dst, format, args...), '\n')
 }
 
@@ -133,21 +133,21 @@ func (f *Failure) Where() string { return f.where }
 
 // Error describes the failure in full.
 func (f *Failure) Error() string {
-	rule, who := f.Rule, ""
+	rule, hosts := f.Rule, ""
 	if s := f.Law().Section; s != "" {
 		rule += " (" + s + ")"
 	}
 	if len(f.Hosts) > 0 {
-		who = " on " + strings.Join(f.Hosts, ", ")
+		hosts = " on " + strings.Join(f.Hosts, ", ")
 	}
-	return fmt.Sprintf("%s: broken at %.6fs%s with seed %d: %s\n\treplay: %s", rule, f.At.Seconds(), who, f.Seed, f.Detail, f.Replay)
+	return fmt.Sprintf("%s: broken at %.6fs%s with seed %d: %s\n\treplay: %s", rule, f.At.Seconds(), hosts, f.Seed, f.Detail, f.Replay)
 }
 
 // Fail ends the run with a failure, unless it has failed already. Terms,
 // indexes and operations among the arguments tell a later explanation what the
 // failure is about.
 func (w *world) Fail(rule *check.Rule, hosts []string, format string, args ...any) {
-	if w.failed != nil || w.over() || slices.Contains(w.overlooked, rule.Name) {
+	if w.failed != nil || w.limitReached() || slices.Contains(w.disabledRules, rule.Name) {
 		return
 	}
 	f := &Failure{

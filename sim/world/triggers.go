@@ -56,56 +56,56 @@ func span(from, to uint64) string {
 	return fmt.Sprintf("%d to %d", from, to)
 }
 
-// noteChanges finds out what the current event changed in a server, and reports
+// reportChanges finds out what the current event changed in a server, and reports
 // each change with happens. It compares the server's status with the last one,
 // and the writes that the server asks for with what its disk holds. Most events
 // change neither.
-func (p *process) noteChanges(asked []raft.Write) {
-	was, st := p.reported, p.server.Status()
-	if st == was && len(asked) == 0 {
+func (p *process) reportChanges(writes []raft.Write) {
+	prev, st := p.reported, p.server.Status()
+	if st == prev && len(writes) == 0 {
 		return
 	}
 	p.reported = st
-	if !p.host.world.listened() {
+	if !p.host.world.hasListeners() {
 		return
 	}
-	if was == nil {
-		was = &server.Status{}
+	if prev == nil {
+		prev = &server.Status{}
 	}
-	p.voted(asked)
-	p.changedRole(was, st)
-	p.logged(asked)
-	p.advanced(was, st)
+	p.reportVotes(writes)
+	p.reportRoleChange(prev, st)
+	p.reportLogChanges(writes)
+	p.reportIndexes(prev, st)
 	if r := p.host.world.record; r != nil {
-		r.settle(p.host)
+		r.fillState(p.host)
 	}
 }
 
-// voted reports new votes.
-func (p *process) voted(asked []raft.Write) {
+// reportVotes reports new votes.
+func (p *process) reportVotes(writes []raft.Write) {
 	old := p.host.world.check.Disk(p).Hard
-	for _, w := range asked {
+	for _, w := range writes {
 		h := w.Hard
 		if h == nil {
 			continue
 		}
 		switch changed := h.Vote != old.Vote || h.Term != old.Term; {
 		case changed && h.Vote == p.host.id:
-			p.host.happens(hostEvent{kind: scenario.Stands, n: uint64(h.Term)})
+			p.host.emit(hostEvent{kind: scenario.Stands, n: uint64(h.Term)})
 		case changed && h.Vote != "" && !h.Newcomer():
-			p.host.happens(hostEvent{kind: scenario.Votes, n: uint64(h.Term), text: string(h.Vote)})
+			p.host.emit(hostEvent{kind: scenario.Votes, n: uint64(h.Term), text: string(h.Vote)})
 		}
 		old = *h
 	}
 }
 
-// logged reports changes of the log.
-func (p *process) logged(asked []raft.Write) {
+// reportLogChanges reports changes of the log.
+func (p *process) reportLogChanges(writes []raft.Write) {
 	last := p.host.world.check.Disk(p).Last()
-	for _, w := range asked {
+	for _, w := range writes {
 		if s := w.Snapshot; s != nil {
 			last = s.Index
-			p.host.happens(hostEvent{kind: scenario.Snapshots, n: uint64(last)})
+			p.host.emit(hostEvent{kind: scenario.Snapshots, n: uint64(last)})
 		}
 		n := len(w.Entries)
 		if n == 0 {
@@ -113,78 +113,78 @@ func (p *process) logged(asked []raft.Write) {
 		}
 		first := w.Entries[0].Index
 		if first <= last {
-			p.host.happens(hostEvent{kind: scenario.Truncates, from: uint64(first), n: uint64(first)})
+			p.host.emit(hostEvent{kind: scenario.Truncates, from: uint64(first), n: uint64(first)})
 		}
 		last = w.Entries[n-1].Index
-		p.host.happens(hostEvent{kind: scenario.Appends, from: uint64(first), n: uint64(last), text: fmt.Sprint(w.Entries[n-1].Term)})
+		p.host.emit(hostEvent{kind: scenario.Appends, from: uint64(first), n: uint64(last), text: fmt.Sprint(w.Entries[n-1].Term)})
 	}
 }
 
-// changedRole reports whether the server began or ceased to lead, or follows
+// reportRoleChange reports whether the server began or ceased to lead, or follows
 // another leader.
-func (p *process) changedRole(was, st *server.Status) {
-	anew := st.Term != was.Term
-	if was.Leading && (!st.Leading || anew) {
-		p.host.happens(hostEvent{kind: scenario.Yields, n: uint64(was.Term)})
+func (p *process) reportRoleChange(prev, st *server.Status) {
+	newTerm := st.Term != prev.Term
+	if prev.Leading && (!st.Leading || newTerm) {
+		p.host.emit(hostEvent{kind: scenario.Yields, n: uint64(prev.Term)})
 	}
 	switch {
-	case st.Leading && (!was.Leading || anew):
-		p.host.happens(hostEvent{kind: scenario.Leads, n: uint64(st.Term)})
-	case !st.Leading && st.Leader != "" && (st.Leader != was.Leader || anew):
-		p.host.happens(hostEvent{kind: scenario.Follows, n: uint64(st.Term), text: string(st.Leader)})
+	case st.Leading && (!prev.Leading || newTerm):
+		p.host.emit(hostEvent{kind: scenario.Leads, n: uint64(st.Term)})
+	case !st.Leading && st.Leader != "" && (st.Leader != prev.Leader || newTerm):
+		p.host.emit(hostEvent{kind: scenario.Follows, n: uint64(st.Term), text: string(st.Leader)})
 	}
 }
 
-// advanced reports new commit and apply indexes.
-func (p *process) advanced(was, st *server.Status) {
-	if st.Commit > was.Commit {
-		p.host.happens(hostEvent{kind: scenario.Commits, from: uint64(was.Commit) + 1, n: uint64(st.Commit)})
+// reportIndexes reports new commit and apply indexes.
+func (p *process) reportIndexes(prev, st *server.Status) {
+	if st.Commit > prev.Commit {
+		p.host.emit(hostEvent{kind: scenario.Commits, from: uint64(prev.Commit) + 1, n: uint64(st.Commit)})
 	}
-	if st.Applied > was.Applied {
-		p.host.happens(hostEvent{kind: scenario.Applies, from: was.Applied + 1, n: st.Applied})
+	if st.Applied > prev.Applied {
+		p.host.emit(hostEvent{kind: scenario.Applies, from: prev.Applied + 1, n: st.Applied})
 	}
 }
 
-// listened reports whether host events are needed, for triggers or the record.
-func (w *world) listened() bool { return len(w.triggers) > 0 || w.record != nil }
+// hasListeners reports whether host events are needed, for triggers or the record.
+func (w *world) hasListeners() bool { return len(w.triggers) > 0 || w.record != nil }
 
-// happens reports an event of a server to the record and to the triggers.
-func (h *host) happens(m hostEvent) {
+// emit reports an event of a server to the record and to the triggers.
+func (h *host) emit(m hostEvent) {
 	w := h.world
 	if w.record != nil {
-		w.record.hostEvent(h, m)
+		w.record.addHostEvent(h, m)
 	}
 	if len(w.triggers) > 0 {
-		w.fire(h, m)
+		w.fireTriggers(h, m)
 	}
 }
 
 // trigger is a "when" of the scenario: a step that waits for its conditions.
 type trigger struct {
 	scenario.Trap
-	met   int   // number of conditions that were met
-	times int   // how often the event of the next condition happened
-	it    *host // the host of the last event that met a condition
-	do    func(it *host)
-	off   bool // it must not fire any more
+	met         int   // number of conditions that were met
+	occurrences int   // how often the event of the next condition happened
+	host        *host // the host of the last event that met a condition
+	do          func(source *host)
+	canceled    bool // it must not fire any more
 }
 
 // when adds a trigger.
-func (p *player) when(st scenario.Step) error {
+func (p *runner) when(st scenario.Step) error {
 	if len(st.Trap.Conditions) == 0 {
 		return p.schedule(st)
 	}
 	inner := st.Trap.Step
-	p.triggers = append(p.triggers, &trigger{Trap: *st.Trap, do: func(it *host) {
-		was := p.group
+	p.triggers = append(p.triggers, &trigger{Trap: *st.Trap, do: func(source *host) {
+		prevGroup := p.group
 		if p.datacenters > 0 {
-			p.group = it.group
+			p.group = source.group
 		}
-		p.it = it
-		if err := p.do(inner); err != nil {
-			p.Fail(ruleSense, nil, "line %d: %q: %v", st.Line, st.Text, err)
+		p.triggerHost = source
+		if err := p.runStep(inner); err != nil {
+			p.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
 		}
-		p.it, p.group = nil, was
+		p.triggerHost, p.group = nil, prevGroup
 	}})
 	return nil
 }
@@ -192,22 +192,22 @@ func (p *player) when(st scenario.Step) error {
 // schedule runs the step of a "when TIME" at that time, whichever step is under way then.
 // That may be "quiet" or "progress", which assume that the faults are over. So from then
 // on they judge nothing. The rules that must hold at all times still apply.
-func (p *player) schedule(st scenario.Step) error {
+func (p *runner) schedule(st scenario.Step) error {
 	if st.Trap.Delay < p.now {
 		return fmt.Errorf("the run is at %v already; move the line up", p.now)
 	}
 	p.at(st.Trap.Delay, func() {
-		p.timed = st.Line
-		p.overlooked = append(p.overlooked, ruleElects.Name, ruleProgress.Name, ruleSeesItself.Name, ruleQuorumCatalog.Name)
-		if err := p.do(st.Trap.Step); err != nil {
-			p.Fail(ruleSense, nil, "line %d: %q: %v", st.Line, st.Text, err)
+		p.timedStepLine = st.Line
+		p.disabledRules = append(p.disabledRules, ruleElects.Name, ruleProgress.Name, ruleQuorumAlive.Name, ruleQuorumCatalog.Name)
+		if err := p.runStep(st.Trap.Step); err != nil {
+			p.Fail(ruleStepsValid, nil, "line %d: %q: %v", st.Line, st.Text, err)
 		}
 	})
 	return nil
 }
 
-// waiting returns the number of triggers that have not fired.
-func (w *world) waiting() (n int) {
+// pendingTriggers returns the number of triggers that have not fired.
+func (w *world) pendingTriggers() (n int) {
 	for _, t := range w.triggers {
 		if t.met < len(t.Conditions) {
 			n++
@@ -216,22 +216,22 @@ func (w *world) waiting() (n int) {
 	return n
 }
 
-// fire compares an event of a host with the next condition of each trigger.
+// fireTriggers compares an event of a host with the next condition of each trigger.
 // When the last condition is met, the trigger's step runs after the current
 // event, or after the trigger's delay.
-func (w *world) fire(h *host, m hostEvent) {
+func (w *world) fireTriggers(h *host, m hostEvent) {
 	for _, t := range w.triggers {
-		if t.met == len(t.Conditions) || !m.meets(t.Conditions[t.met], h, t.it) {
+		if t.met == len(t.Conditions) || !m.meets(t.Conditions[t.met], h, t.host) {
 			continue
 		}
-		if t.times++; t.times < t.Conditions[t.met].Nth {
+		if t.occurrences++; t.occurrences < t.Conditions[t.met].Nth {
 			continue
 		}
-		t.met, t.times, t.it = t.met+1, 0, h
+		t.met, t.occurrences, t.host = t.met+1, 0, h
 		if t.met == len(t.Conditions) {
 			w.after(t.Delay, func() {
-				if !t.off {
-					t.do(t.it)
+				if !t.canceled {
+					t.do(t.host)
 				}
 			})
 		}
@@ -240,9 +240,9 @@ func (w *world) fire(h *host, m hostEvent) {
 
 // meets reports whether an event of host h meets a condition. it is the host that
 // met the condition before.
-func (m hostEvent) meets(c scenario.Condition, h, it *host) bool {
+func (m hostEvent) meets(c scenario.Condition, h, prev *host) bool {
 	if c.Kind != m.kind || m.n < c.Min || !strings.Contains(m.text, c.Text) {
 		return false
 	}
-	return c.Who == "any" || c.Who == h.name || c.Who == "it" && h == it
+	return c.Who == "any" || c.Who == h.name || c.Who == "it" && h == prev
 }

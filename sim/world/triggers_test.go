@@ -10,8 +10,8 @@ import (
 	"praetor/sim/scenario"
 )
 
-// TestTraps: a trap springs after its conditions, in their order, and not before.
-func TestTraps(t *testing.T) {
+// TestTriggers: a trap springs after its conditions, in their order, and not before.
+func TestTriggers(t *testing.T) {
 	const three = "\nservers 3 expect=3\nexpect leader within 5s\nexpect members 3 alive within 5s\n"
 	for _, c := range []struct{ name, text, want string }{
 		{"a moment of whoever has it", "when any leads: crash it" + three, `leader\n(.*\n)*.* crash: power fails`},
@@ -39,7 +39,7 @@ func TestTraps(t *testing.T) {
 	}
 }
 
-func TestATrapThatMakesNoSenseIsRefused(t *testing.T) {
+func TestInvalidTriggerIsRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"when n1 leads:":                            "there is no step after the colon",
 		"when n1 leads: wait 1s":                    "wait cannot be done by a trap",
@@ -60,15 +60,15 @@ func TestATrapThatMakesNoSenseIsRefused(t *testing.T) {
 	}
 }
 
-// TestACutOfOneDirectionHasTwoSpellings: both cut the same link.
-func TestACutOfOneDirectionHasTwoSpellings(t *testing.T) {
+// TestOneWayCutSyntaxes: both cut the same link.
+func TestOneWayCutSyntaxes(t *testing.T) {
 	for _, cut := range []string{"cut n1 -> n2", "cut n1 n2 oneway=1"} {
 		s, err := scenario.Parse("cut", "servers 3 expect=3\n"+cut)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := &player{world: newWorld(1, "", nil, false), scenario: s}
-		if err := p.play(); err != nil {
+		p := &runner{world: newWorld(1, "", nil, false), scenario: s}
+		if err := p.runSteps(); err != nil {
 			t.Fatal(err)
 		}
 		a, b := p.hosts[0], p.hosts[1]
@@ -78,23 +78,23 @@ func TestACutOfOneDirectionHasTwoSpellings(t *testing.T) {
 	}
 }
 
-// TestHostEventsCostNothingIfNobodyWaitsForThem: an event that changes nothing is not
+// TestHostEventsDoNotAllocateWithoutListeners: an event that changes nothing is not
 // looked into, nor is one that changes something when nobody listens.
-func TestHostEventsCostNothingIfNobodyWaitsForThem(t *testing.T) {
-	p := running(t)
+func TestHostEventsDoNotAllocateWithoutListeners(t *testing.T) {
+	p := startCluster(t)
 	proc := p.hosts[0].proc
 	if n := testing.AllocsPerRun(100, func() {
 		proc.reported = nil
-		proc.noteChanges(nil)
+		proc.reportChanges(nil)
 	}); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 	p.run(p.now + time.Second)
 }
 
-// TestItNamesAHostOnlyInTraps: a step that is about "it" where no trap was sprung
+// TestItIsValidOnlyInTriggers: a step that is about "it" where no trap was sprung
 // is a slip of the scenario, and not a fault that befalls nobody.
-func TestItNamesAHostOnlyInTraps(t *testing.T) {
+func TestItIsValidOnlyInTriggers(t *testing.T) {
 	s, err := scenario.Parse("trap", "servers 3 expect=3\ncrash it\n")
 	if err != nil {
 		t.Fatal(err)

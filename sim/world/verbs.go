@@ -18,26 +18,26 @@ import (
 
 // actions maps each verb to the function that runs the step. init adds the verbs
 // of linkActions and hostActions.
-var actions = map[string]func(*player, scenario.Step) error{
-	"servers":     (*player).servers,
-	"server":      (*player).server,
-	"agents":      (*player).agents,
-	"agent":       (*player).agent,
-	"group":       (*player).selectGroup,
-	"datacenters": (*player).startDatacenters,
-	"join":        (*player).join,
-	"leave":       (*player).leave,
-	"resign":      eachHost(fault.Resign, wasUp((*host).resign)),
-	"force-leave": (*player).forceLeave,
-	"demote":      (*player).demote,
-	"transfer":    (*player).transfer,
+var actions = map[string]func(*runner, scenario.Step) error{
+	"servers":     (*runner).addServers,
+	"server":      (*runner).addServer,
+	"agents":      (*runner).addAgents,
+	"agent":       (*runner).addAgent,
+	"group":       (*runner).selectGroup,
+	"datacenters": (*runner).startDatacenters,
+	"join":        (*runner).join,
+	"leave":       (*runner).leave,
+	"resign":      eachHost(fault.Resign, wasRunning((*host).resign)),
+	"force-leave": (*runner).forceLeave,
+	"demote":      (*runner).demote,
+	"transfer":    (*runner).transfer,
 
-	"network":  (*player).setNetwork,
-	"link":     (*player).setLink,
-	"topology": (*player).setTopology,
-	"lose":     (*player).lose,
-	"double":   (*player).double,
-	"delay":    (*player).delay,
+	"network":  (*runner).setNetwork,
+	"link":     (*runner).setLink,
+	"topology": (*runner).setTopology,
+	"lose":     (*runner).lose,
+	"double":   (*runner).double,
+	"delay":    (*runner).delay,
 
 	"put":         clientRequest(history.Put),
 	"cas":         clientRequest(history.CAS),
@@ -49,7 +49,7 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"txn":         clientRequest(history.Txn),
 	"txn-get":     clientRequest(history.TxnGet),
 	"watch":       clientRequest(history.Get),
-	"repeat":      (*player).repeat,
+	"repeat":      (*runner).repeat,
 
 	"session": lockRequest(workload.LockCreate),
 	"renew":   lockRequest(workload.LockRenew),
@@ -57,20 +57,20 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"acquire": lockRequest(workload.LockAcquire),
 	"release": lockRequest(workload.LockRelease),
 
-	"register":           (*player).registerService,
-	"deregister":         (*player).deregisterService,
-	"check":              (*player).addCheck,
-	"uncheck":            (*player).removeCheck,
-	"turn":               (*player).turnService,
-	"maintenance":        (*player).maintenance,
-	"forget":             (*player).forget,
-	"tamper":             (*player).tamper,
-	"reload":             (*player).reload,
-	"catalog-register":   (*player).registerOutside,
-	"catalog-deregister": (*player).deregisterOutside,
-	"lookup":             (*player).lookupStep,
-	"query":              (*player).prepare,
-	"execute":            (*player).executeStep,
+	"register":           (*runner).registerService,
+	"deregister":         (*runner).deregisterService,
+	"check":              (*runner).addCheck,
+	"uncheck":            (*runner).removeCheck,
+	"turn":               (*runner).setServiceStatus,
+	"maintenance":        (*runner).maintenance,
+	"forget":             (*runner).forget,
+	"tamper":             (*runner).tamper,
+	"reload":             (*runner).reload,
+	"catalog-register":   (*runner).catalogRegister,
+	"catalog-deregister": (*runner).catalogDeregister,
+	"lookup":             (*runner).lookupStep,
+	"query":              (*runner).createQuery,
+	"execute":            (*runner).executeStep,
 
 	"clients":  workloadStep((*workload.Set).StartClients),
 	"lockers":  workloadStep((*workload.Set).StartLockers),
@@ -79,48 +79,48 @@ var actions = map[string]func(*player, scenario.Step) error{
 	"users":    workloadStep((*workload.Set).StartUsers),
 	"lookups":  workloadStep((*workload.Set).StartLookups),
 	"tokens":   workloadStep((*workload.Set).StartTokens),
-	"stop":     (*player).stopClients,
+	"stop":     (*runner).stopClients,
 
-	"restore": (*player).restore,
-	"fire":    (*player).fire,
+	"restore": (*runner).restore,
+	"fire":    (*runner).fireEvent,
 
-	"expect":   (*player).expect,
-	"progress": (*player).progressStep,
-	"recover":  (*player).recover,
-	"quiet":    (*player).quiet,
-	"bursts":   (*player).bursts,
-	"strict":   (*player).strict,
-	"overlook": (*player).overlook,
+	"expect":   (*runner).expect,
+	"progress": (*runner).progressStep,
+	"recover":  (*runner).recover,
+	"quiet":    (*runner).quiet,
+	"bursts":   (*runner).setBursts,
+	"strict":   (*runner).strict,
+	"overlook": (*runner).overlook,
 
-	"wait": (*player).wait,
-	"mark": (*player).mark,
+	"wait": (*runner).wait,
+	"mark": (*runner).mark,
 }
 
 func init() {
-	actions["when"] = (*player).when // here, as it refers to actions
+	actions["when"] = (*runner).when // here, as it refers to actions
 	maps.Copy(actions, linkActions)
 	maps.Copy(actions, hostActions)
 }
 
 // workloadStep returns the action for a step that package workload implements.
-func workloadStep(do func(*workload.Set, scenario.Step) error) func(*player, scenario.Step) error {
-	return func(p *player, st scenario.Step) error { return do(p.workloads(), st) }
+func workloadStep(do func(*workload.Set, scenario.Step) error) func(*runner, scenario.Step) error {
+	return func(p *runner, st scenario.Step) error { return do(p.workloads(), st) }
 }
 
 // clientRequest returns the action for one request of a client.
-func clientRequest(kind history.Kind) func(*player, scenario.Step) error {
-	return func(p *player, st scenario.Step) error { return p.operate(st, kind) }
+func clientRequest(kind history.Kind) func(*runner, scenario.Step) error {
+	return func(p *runner, st scenario.Step) error { return p.runOp(st, kind) }
 }
 
 // lockRequest returns the action for one request about a session or a lock.
-func lockRequest(kind workload.LockKind) func(*player, scenario.Step) error {
-	return func(p *player, st scenario.Step) error { return p.lockStep(st, kind) }
+func lockRequest(kind workload.LockKind) func(*runner, scenario.Step) error {
+	return func(p *runner, st scenario.Step) error { return p.lockStep(st, kind) }
 }
 
 // eachHost returns the action that injects a fault into each of the step's hosts.
 // do reports whether the fault found a target.
-func eachHost(kind fault.Kind, do func(*host) bool) func(*player, scenario.Step) error {
-	return func(p *player, st scenario.Step) error {
+func eachHost(kind fault.Kind, do func(*host) bool) func(*runner, scenario.Step) error {
+	return func(p *runner, st scenario.Step) error {
 		d := p.inject(kind)
 		hs, err := p.hostsOf(st.Args[0])
 		done := false
@@ -132,30 +132,30 @@ func eachHost(kind fault.Kind, do func(*host) bool) func(*player, scenario.Step)
 			}
 		}
 		if err == nil && !done {
-			p.didNothing(st, hs)
+			p.logNoOp(st, hs)
 		}
 		return err
 	}
 }
 
-// didNothing says that a step found nothing to do, so that nobody takes it for done:
+// logNoOp says that a step found nothing to do, so that nobody takes it for done:
 // the agents run that were to be down, or are down that were to run. A host that was
 // told to do something and cannot says so itself.
-func (p *player) didNothing(st scenario.Step, hs []*host) {
+func (p *runner) logNoOp(st scenario.Step, hs []*host) {
 	needsDown := slices.Contains([]string{"restart", "replace", "rewind", "move", "wipe", "rot", "forget"}, st.Verb)
 	if slices.ContainsFunc(hs, func(h *host) bool { return (h.proc == nil) == needsDown }) {
 		return
 	}
-	why := "nobody is " + st.Args[0]
+	reason := "nobody is " + st.Args[0]
 	if len(hs) > 0 {
-		why = names(hs) + map[bool]string{true: " runs", false: " is down"}[needsDown]
+		reason = joinNames(hs) + map[bool]string{true: " runs", false: " is down"}[needsDown]
 	}
-	p.say("--", "%s %s does nothing: %s", st.Verb, st.Args[0], why)
+	p.logf("--", "%s %s does nothing: %s", st.Verb, st.Args[0], reason)
 }
 
-// wasUp returns a function that calls do, and reports whether the agent was
+// wasRunning returns a function that calls do, and reports whether the agent was
 // running.
-func wasUp(do func(*host)) func(*host) bool {
+func wasRunning(do func(*host)) func(*host) bool {
 	return func(h *host) bool {
 		up := h.proc != nil
 		do(h)
@@ -165,22 +165,22 @@ func wasUp(do func(*host)) func(*host) bool {
 
 // mark sets the time to zero for the steps that follow. Random scenarios can
 // start at the marks of the scenarios that come with the program.
-func (p *player) mark(scenario.Step) error {
+func (p *runner) mark(scenario.Step) error {
 	p.marks = append(p.marks, p.now)
 	return nil
 }
 
 // progressStep is progress, which judges only hosts that a step has recovered.
-func (p *player) progressStep(st scenario.Step) error {
-	recovers := func(s scenario.Step) bool { return s.Verb == "recover" && s.Line < st.Line }
-	if len(p.quorum) == 0 && !slices.ContainsFunc(p.scenario.Steps, recovers) {
-		p.say("--", "progress does nothing: it needs a step recover before it")
+func (p *runner) progressStep(st scenario.Step) error {
+	isEarlierRecover := func(s scenario.Step) bool { return s.Verb == "recover" && s.Line < st.Line }
+	if len(p.quorum) == 0 && !slices.ContainsFunc(p.scenario.Steps, isEarlierRecover) {
+		p.logf("--", "progress does nothing: it needs a step recover before it")
 	}
 	return p.progress(st)
 }
 
 // strict adds the rules about how the protocols work.
-func (p *player) strict(scenario.Step) error {
+func (p *runner) strict(scenario.Step) error {
 	if len(p.hosts) > 0 || p.check.IsStrict() {
 		return errors.New("strict must stand once, before the first host starts")
 	}
@@ -190,13 +190,13 @@ func (p *player) strict(scenario.Step) error {
 
 // overlook switches a rule off. A bug often breaks several rules, and the first
 // one ends the run. That is seldom the one that a user would notice.
-func (p *player) overlook(st scenario.Step) error {
-	p.overlooked = append(p.overlooked, strings.Join(st.Args, " "))
+func (p *runner) overlook(st scenario.Step) error {
+	p.disabledRules = append(p.disabledRules, strings.Join(st.Args, " "))
 	return nil
 }
 
 // origin returns the time from which the times of steps count.
-func (p *player) origin() time.Duration {
+func (p *runner) origin() time.Duration {
 	if n := len(p.marks); n > 0 {
 		return p.marks[n-1]
 	}
@@ -204,7 +204,7 @@ func (p *player) origin() time.Duration {
 }
 
 // wait lets time pass.
-func (p *player) wait(st scenario.Step) error {
+func (p *runner) wait(st scenario.Step) error {
 	d, err := time.ParseDuration(st.Args[0])
 	if err != nil {
 		return err
@@ -215,7 +215,7 @@ func (p *player) wait(st scenario.Step) error {
 
 // quiet stops the clients, lets time pass, and then checks everything that must
 // be true once no faults are left.
-func (p *player) quiet(st scenario.Step) error {
+func (p *runner) quiet(st scenario.Step) error {
 	if err := p.stopClients(st); err != nil {
 		return err
 	}
@@ -225,26 +225,26 @@ func (p *player) quiet(st scenario.Step) error {
 	if p.failed != nil {
 		return nil
 	}
-	if p.stranded {
+	if p.quorumLost {
 		p.trace.line(p.now, "--", "quiet: too many disks are lost for a quorum, and nothing is promised")
 		return nil
 	}
-	if p.timed > 0 {
-		p.trace.line(p.now, "--", "quiet: not judged, because the fault of line %d may still last", p.timed)
+	if p.timedStepLine > 0 {
+		p.trace.line(p.now, "--", "quiet: not judged, because the fault of line %d may still last", p.timedStepLine)
 		return nil
 	}
 	p.quietFor, _ = time.ParseDuration(st.Args[0]) // wait has read it
-	p.early = nil
+	p.uncheckedRules = nil
 	p.check.Quiet()
 	p.quietFor = 0
 	if p.failed == nil {
-		p.trace.line(p.now, "--", "quiet: all %schecks hold", map[bool]string{true: "other "}[len(p.early) > 0])
+		p.trace.line(p.now, "--", "quiet: all %schecks hold", map[bool]string{true: "other "}[len(p.uncheckedRules) > 0])
 	}
 	return nil
 }
 
-// percent reads a probability such as 2.5%.
-func percent(s string) (fault.PPM, error) {
+// parsePercent reads a probability such as 2.5%.
+func parsePercent(s string) (fault.PPM, error) {
 	var f float64
 	n, ok := cutSuffix(s, '%')
 	f, err := strconv.ParseFloat(n, 64)

@@ -15,7 +15,7 @@ import (
 
 // addCheck registers a check with the agents of some hosts. It is an alias, or a TTL
 // check that passes for longer than any run lasts.
-func (p *player) addCheck(st scenario.Step) error {
+func (p *runner) addCheck(st scenario.Step) error {
 	id := st.Args[1]
 	def := local.Check{ID: id, Name: id, ServiceID: st.Named["service"], Probe: local.Probe{Kind: local.KindTTL, TTL: 1000 * time.Hour}}
 	if target, isAlias := st.Named["alias"]; isAlias {
@@ -31,7 +31,7 @@ func (p *player) addCheck(st scenario.Step) error {
 		if h.proc == nil {
 			return false, nil
 		}
-		err := h.proc.keeper.change(func(now time.Duration, s *local.State) error {
+		err := h.proc.registry.update(func(now time.Duration, s *local.State) error {
 			if h.saved.hasCheck(id) { // an agent refuses an ID that another service uses
 				if err := s.RemoveCheck(now, id); err != nil {
 					return err
@@ -42,27 +42,27 @@ func (p *player) addCheck(st scenario.Step) error {
 		if err != nil {
 			return false, err
 		}
-		h.checksChanged()
+		h.markChecksChanged()
 		return true, h.saved.put("check "+id, saved)
 	})
 }
 
 // removeCheck takes such a check back.
-func (p *player) removeCheck(st scenario.Step) error {
+func (p *runner) removeCheck(st scenario.Step) error {
 	id := st.Args[1]
 	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
 		if h.proc == nil || !h.saved.hasCheck(id) {
 			return false, nil
 		}
-		h.checksChanged()
-		err := h.proc.keeper.change(func(now time.Duration, s *local.State) error { return s.RemoveCheck(now, id) })
+		h.markChecksChanged()
+		err := h.proc.registry.update(func(now time.Duration, s *local.State) error { return s.RemoveCheck(now, id) })
 		return true, errors.Join(err, h.saved.remove("check "+id))
 	})
 }
 
 // reload lets agents replace the services of their files. What was registered over the
 // API must stay.
-func (p *player) reload(st scenario.Step) error {
+func (p *runner) reload(st scenario.Step) error {
 	n, err := st.Number("services")
 	if err != nil {
 		return err
@@ -79,14 +79,14 @@ func (p *player) reload(st scenario.Step) error {
 			return false, nil
 		}
 		defer p.check.Services.Reloads(h.proc, n)()
-		return true, h.proc.keeper.change(func(now time.Duration, s *local.State) error { return errors.Join(s.Replace(now, files, nil)...) })
+		return true, h.proc.registry.update(func(now time.Duration, s *local.State) error { return errors.Join(s.Replace(now, files, nil)...) })
 	})
 }
 
 // tamper changes one field of something that an agent has put into the catalog.
 // Anti-entropy must find that, and put it back.
-func (p *player) tamper(st scenario.Step) error {
-	r := p.draw("tamper", st)
+func (p *runner) tamper(st scenario.Step) error {
+	r := p.stepRand("tamper", st)
 	return p.eachAgent(st.Args[0], func(h *host) (bool, error) {
 		if h.proc == nil || len(h.proc.Checks()) == 0 {
 			return false, nil
@@ -110,13 +110,13 @@ func (p *player) tamper(st scenario.Step) error {
 				func() { s.Meta = map[string]string{"by": "hand"} }, func() { s.Weights.Warning++ }, func() { s.EnableTagOverride = true })
 		}
 		edits[r.IntN(len(edits))]()
-		p.disturbed = p.now
+		p.disturbedAt = p.now
 		return true, p.writeCatalog(st, state.RegisterCommand(reg))
 	})
 }
 
-// checksChanged notes that the health of any instance on the host may have changed.
-func (h *host) checksChanged() {
+// markChecksChanged notes that the health of any instance on the host may have changed.
+func (h *host) markChecksChanged() {
 	for _, a := range h.apps {
 		a.since = h.world.now
 	}

@@ -13,7 +13,7 @@ import (
 // startDatacenters starts several clusters, whose servers know of each other. The
 // first server of each datacenter but dc1 is told where the first one of dc1 is. The
 // steps that follow are about dc1, unless they say "in dc2".
-func (p *player) startDatacenters(st scenario.Step) error {
+func (p *runner) startDatacenters(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 2 || n > 9 || len(p.hosts) > 0 {
 		return fmt.Errorf("there are 2 to 9 datacenters, and they come before any other host")
@@ -38,7 +38,7 @@ func (p *player) startDatacenters(st scenario.Step) error {
 }
 
 // startDatacenter starts the cluster of the group.
-func (p *player) startDatacenter(servers, agents int) {
+func (p *runner) startDatacenter(servers, agents int) {
 	var hs []*host
 	for i := range servers {
 		hs = append(hs, p.newHost(fmt.Sprintf("s%d.dc%d", i+1, p.group), spec{expect: servers}))
@@ -47,7 +47,7 @@ func (p *player) startDatacenter(servers, agents int) {
 		h.spec.joins = slices.DeleteFunc(slices.Clone(hs), func(o *host) bool { return o == h })
 	}
 	if p.group > 1 {
-		hs[0].abroad = []*host{p.hosts[0]}
+		hs[0].wanPeers = []*host{p.hosts[0]}
 	}
 	for i := range agents {
 		p.newHost(fmt.Sprintf("a%d.dc%d", i+1, p.group), spec{client: true, joins: hs})
@@ -66,8 +66,8 @@ func (w *world) datacenterNamed(word string) int {
 	return 0
 }
 
-// within calls do with the steps about the datacenter that a step names with "in".
-func (p *player) within(st scenario.Step, do func() error) error {
+// inDatacenter calls do with the steps about the datacenter that a step names with "in".
+func (p *runner) inDatacenter(st scenario.Step, do func() error) error {
 	word, ok := st.Named["in"]
 	if !ok {
 		return do()
@@ -76,8 +76,8 @@ func (p *player) within(st scenario.Step, do func() error) error {
 	if dc == 0 {
 		return fmt.Errorf("in %s: there is no such datacenter; there are %d, dc1 and so on", word, p.datacenters)
 	}
-	was := p.group
+	prevGroup := p.group
 	p.group = dc
-	defer func() { p.group = was }()
+	defer func() { p.group = prevGroup }()
 	return do()
 }

@@ -23,8 +23,8 @@ import (
 // bootSpread is the time within which the servers of one step start.
 const bootSpread = 20 * time.Millisecond
 
-// servers adds so many hosts, which look for each other, and starts them.
-func (p *player) servers(st scenario.Step) error {
+// addServers adds so many hosts, which look for each other, and starts them.
+func (p *runner) addServers(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 100 {
 		return fmt.Errorf("%q is not a number from 1 to 100", st.Args[0])
@@ -33,7 +33,7 @@ func (p *player) servers(st scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	if _, said := st.Named["expect"]; !said && !s.bootstrap {
+	if _, hasExpect := st.Named["expect"]; !hasExpect && !s.bootstrap {
 		s.expect = n
 	}
 	var hs []*host
@@ -47,8 +47,8 @@ func (p *player) servers(st scenario.Step) error {
 	return nil
 }
 
-// server adds one host and starts it.
-func (p *player) server(st scenario.Step) error {
+// addServer adds one host and starts it.
+func (p *runner) addServer(st scenario.Step) error {
 	s, err := specOf(st)
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func (p *player) server(st scenario.Step) error {
 	return nil
 }
 
-func (p *player) newHost(name string, s spec) *host {
+func (p *runner) newHost(name string, s spec) *host {
 	h := p.addHost(name, s)
 	h.group, h.pool = p.group, p.group
 	return h
@@ -88,47 +88,47 @@ func specOf(st scenario.Step) (s spec, err error) {
 
 // selectGroup makes the steps that follow be about the servers of a group,
 // which is a cluster of its own.
-func (p *player) selectGroup(st scenario.Step) (err error) {
+func (p *runner) selectGroup(st scenario.Step) (err error) {
 	p.group, err = strconv.Atoi(st.Args[0])
 	return err
 }
 
 // resign stops a server in good order: it hands over first.
 func (h *host) resign() {
-	h.restarts = false
+	h.autoRestart = false
 	if h.proc != nil && h.proc.server != nil {
-		h.resigns = true
-		h.proc.server.Resign(h.proc.now())
-		h.proc.carryOut()
+		h.resigning = true
+		h.proc.server.PrepareShutdown(h.proc.now())
+		h.proc.applyEffects()
 	}
 }
 
 // join lets one host's agent join another's gossip, which makes their pools one.
-func (p *player) join(st scenario.Step) error {
-	a, err := p.one(st.Args[0])
+func (p *runner) join(st scenario.Step) error {
+	a, err := p.oneRunningHost(st.Args[0])
 	if err != nil {
 		return err
 	}
-	b, err := p.one(st.Args[1])
+	b, err := p.oneRunningHost(st.Args[1])
 	if err != nil {
 		return err
 	}
 	d := p.inject(fault.Join)
 	d.fire()
 	d.effect()
-	was := a.pool
+	oldPool := a.pool
 	for _, h := range p.hosts {
-		if h.pool == was {
+		if h.pool == oldPool {
 			h.pool = b.pool
 		}
 	}
 	a.proc.core.Join(a.proc.now(), b.gossip)
-	a.proc.carryOut()
+	a.proc.applyEffects()
 	return nil
 }
 
 // setDisk changes how fast disks are, or makes them fail.
-func (p *player) setDisk(st scenario.Step) error {
+func (p *runner) setDisk(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
@@ -141,7 +141,7 @@ func (p *player) setDisk(st scenario.Step) error {
 			return err
 		}
 		h.storage.slow = nil
-		if h.storage.sync+h.storage.jitter > goodSync+goodJitter {
+		if h.storage.sync+h.storage.jitter > healthySync+healthyJitter {
 			h.storage.slow = p.inject(fault.SlowDisk)
 			h.storage.slow.fire()
 		}
@@ -153,25 +153,25 @@ func (p *player) setDisk(st scenario.Step) error {
 }
 
 // setDiskFaults configures the faults of a disk.
-func (p *player) setDiskFaults(h *host, st scenario.Step) (err error) {
+func (p *runner) setDiskFaults(h *host, st scenario.Step) (err error) {
 	f := &h.faults
 	switch st.Named["fail"] {
 	case "":
 	case "none":
-		f.sync, f.dooms, f.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
+		f.sync, f.crashPoints, f.rates = nil, nil, [fault.LastDiskRate + 1]fault.PPM{}
 	case "sync":
 		f.sync = p.inject(fault.SyncFails)
 	default:
 		return fmt.Errorf("fail=%s: there is no such fault", st.Named["fail"])
 	}
 	if word, ok := st.Named["crash"]; ok {
-		if err := h.leaveUnsynced(p, word); err != nil {
+		if err := h.setCrashMode(p, word); err != nil {
 			return err
 		}
 	}
 	for k := fault.FirstDiskRate; k <= fault.LastDiskRate; k++ {
 		if s, ok := st.Named[k.String()]; ok {
-			if f.rates[k], err = percent(s); err != nil {
+			if f.rates[k], err = parsePercent(s); err != nil {
 				return err
 			}
 		}
@@ -180,7 +180,7 @@ func (p *player) setDiskFaults(h *host, st scenario.Step) (err error) {
 }
 
 // rotDisk flips a bit on each disk.
-func (p *player) rotDisk(st scenario.Step) error {
+func (p *runner) rotDisk(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	flip := (*disk.Disk).Rot
 	switch st.Named["at"] {
@@ -190,17 +190,17 @@ func (p *player) rotDisk(st scenario.Step) error {
 		flip = (*disk.Disk).RotSnapshot
 	}
 	for _, h := range hs {
-		h.rot(p.inject(fault.Rot), flip)
+		h.corruptDisk(p.inject(fault.Rot), flip)
 	}
 	if err == nil {
-		p.didNothing(st, hs)
+		p.logNoOp(st, hs)
 	}
 	return err
 }
 
-// doom plans a power failure for a dangerous operation, such as saving a
+// setCrashPoint plans a power failure for a dangerous operation, such as saving a
 // snapshot.
-func (p *player) doom(st scenario.Step) error {
+func (p *runner) setCrashPoint(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	if err != nil {
 		return err
@@ -212,7 +212,7 @@ func (p *player) doom(st scenario.Step) error {
 		return fmt.Errorf("it is: %s", st.Usage())
 	}
 	for _, h := range hs {
-		h.doomed(point(st.Named["at"]), p.inject(kind))
+		h.addCrashPoint(diskStage(st.Named["at"]), p.inject(kind))
 	}
 	return nil
 }
@@ -223,16 +223,16 @@ func (p *player) doom(st scenario.Step) error {
 // case.
 type restore struct{ writes []*history.Op }
 
-// restorePart is how much of a backup goes into an entry of the log, in bytes.
-const restorePart = 64
+// restoreChunkSize is how much of a backup goes into an entry of the log, in bytes.
+const restoreChunkSize = 64
 
 // restoreRetry is the time after which a refused restore is tried again.
 const restoreRetry = 50 * time.Millisecond
 
 // restore lets an operator restore a backup with some keys.
-func (p *player) restore(st scenario.Step) error {
-	if st.Named["via"] == "" && len(p.liveIn(p.group)) == 0 {
-		p.say("operator", "cannot restore a backup: no server runs")
+func (p *runner) restore(st scenario.Step) error {
+	if st.Named["via"] == "" && len(p.runningServersIn(p.group)) == 0 {
+		p.logf("operator", "cannot restore a backup: no server runs")
 		return nil
 	}
 	via, err := p.via(st)
@@ -261,38 +261,38 @@ func (p *player) restore(st scenario.Step) error {
 	if err := state.SaveState(&saved, view); err != nil {
 		return err
 	}
-	cmds := model.Restore(uint64(number), saved.Bytes(), restorePart)
+	cmds := model.Restore(uint64(number), saved.Bytes(), restoreChunkSize)
 	p.check.Restores(r.writes, cmds[len(cmds)-1])
-	p.say("operator", "restores a backup with %s", st.Args[0])
-	p.send(via, r, cmds)
+	p.logf("operator", "restores a backup with %s", st.Args[0])
+	p.sendRestore(via, r, cmds)
 	return nil
 }
 
-// send sends the commands of a restore, one after the other.
-func (p *player) send(via *host, r *restore, cmds [][]byte) {
+// sendRestore sends the commands of a restore, one after the other.
+func (p *runner) sendRestore(via *host, r *restore, cmds [][]byte) {
 	if via.proc == nil {
-		p.restored(via, r, history.Reply{Outcome: history.Refused})
+		p.finishRestore(via, r, history.Reply{Outcome: history.Refused})
 		return
 	}
-	via.proc.submit(cmds[0], func(a server.Answer) {
-		end := history.Reply{Outcome: outcomeOf(history.Put, a), Index: a.Result.Index, Err: a.Err}
+	via.proc.submit(cmds[0], func(resp server.Response) {
+		reply := history.Reply{Outcome: outcomeOf(history.Put, resp), Index: resp.Result.Index, Err: resp.Err}
 		switch {
-		case len(cmds) == 1 && end.Outcome == history.Refused && a.Err == nil && a.Result.Err == "": // the leader is still reading it
-			p.after(restoreRetry, func() { p.send(via, r, cmds) })
+		case len(cmds) == 1 && reply.Outcome == history.Refused && resp.Err == nil && resp.Result.Err == "": // the leader is still reading it
+			p.after(restoreRetry, func() { p.sendRestore(via, r, cmds) })
 		case len(cmds) == 1:
-			p.restored(via, r, end)
-		case end.Outcome == history.Acked:
-			p.after(0, func() { p.send(via, r, cmds[1:]) })
+			p.finishRestore(via, r, reply)
+		case reply.Outcome == history.Acked:
+			p.after(0, func() { p.sendRestore(via, r, cmds[1:]) })
 		default:
-			end.Outcome = history.Refused // the last command was never sent
-			p.restored(via, r, end)
+			reply.Outcome = history.Refused // the last command was never sent
+			p.finishRestore(via, r, reply)
 		}
 	})
 }
 
-func (p *player) restored(via *host, r *restore, end history.Reply) {
-	p.say("operator", "restores a backup: %v, at index %d", end.Outcome, end.Index)
+func (p *runner) finishRestore(via *host, r *restore, reply history.Reply) {
+	p.logf("operator", "restores a backup: %v, at index %d", reply.Outcome, reply.Index)
 	for _, op := range r.writes {
-		p.answered(op, via, end, func(*history.Op) {})
+		p.finishOp(op, via, reply, func(*history.Op) {})
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // lockStep is one request about a session or a lock.
-func (p *player) lockStep(st scenario.Step, kind workload.LockKind) error {
+func (p *runner) lockStep(st scenario.Step, kind workload.LockKind) error {
 	via, err := p.via(st)
 	if via == nil || err != nil {
 		return err
@@ -36,49 +36,49 @@ func (p *player) lockStep(st scenario.Step, kind workload.LockKind) error {
 			return err
 		}
 	}
-	within, err := st.Duration("within", patience)
+	timeout, err := st.Duration("within", requestTimeout)
 	if err != nil {
 		return err
 	}
-	over := false
+	finished := false
 	p.lock(via, o, func(o *workload.LockOp) {
-		over = true
-		p.say("client", "%v", o)
-		if took := o.End - o.Begin; took > within {
-			p.Fail(ruleExpected, []string{via.name}, "line %d: %v took %v", st.Line, o, took)
+		finished = true
+		p.logf("client", "%v", o)
+		if took := o.End - o.Begin; took > timeout {
+			p.Fail(ruleExpectations, []string{via.name}, "line %d: %v took %v", st.Line, o, took)
 		}
 		if want := cmp.Or(st.Named["outcome"], "ok"); want != "any" && o.Outcome.String() != want {
-			p.Fail(ruleExpected, []string{via.name}, "line %d: %v, not %s", st.Line, o, want)
+			p.Fail(ruleExpectations, []string{via.name}, "line %d: %v, not %s", st.Line, o, want)
 		}
 	})
-	if st.Named["nowait"] != "1" && !p.runUntil(p.now+patience, func() bool { return over }) {
-		p.Fail(check.RuleOneAnswer, nil, "line %d: %q: no answer within %v", st.Line, st.Text, patience)
+	if st.Named["nowait"] != "1" && !p.runUntil(p.now+requestTimeout, func() bool { return finished }) {
+		p.Fail(check.RuleOneAnswer, nil, "line %d: %q: no answer within %v", st.Line, st.Text, requestTimeout)
 	}
 	return nil
 }
 
 // newSession returns the session that a step describes.
-func (p *player) newSession(st scenario.Step) (x kv.Session, err error) {
-	x = kv.Session{ID: st.Args[0], Behavior: kv.Behavior(cmp.Or(st.Named["behavior"], string(kv.BehaviorRelease)))}
-	if x.TTL, err = st.Duration("ttl", 0); err != nil {
-		return x, err
+func (p *runner) newSession(st scenario.Step) (session kv.Session, err error) {
+	session = kv.Session{ID: st.Args[0], Behavior: kv.Behavior(cmp.Or(st.Named["behavior"], string(kv.BehaviorRelease)))}
+	if session.TTL, err = st.Duration("ttl", 0); err != nil {
+		return session, err
 	}
-	if x.LockDelay, err = st.Duration("delay", 0); err != nil {
-		return x, err
+	if session.LockDelay, err = st.Duration("delay", 0); err != nil {
+		return session, err
 	}
 	if s := cmp.Or(st.Named["checks"], catalog.SerfHealth); s != "none" {
-		x.NodeChecks = strings.Split(s, ",")
+		session.NodeChecks = strings.Split(s, ",")
 	}
-	on := cmp.Or(st.Named["on"], "n1")
-	if p.hostNamed(on) == nil {
-		h, err := p.one(on)
+	node := cmp.Or(st.Named["on"], "n1")
+	if p.hostNamed(node) == nil {
+		h, err := p.oneRunningHost(node)
 		if err != nil {
-			return x, err
+			return session, err
 		}
-		on = h.name
+		node = h.name
 	}
-	x.Node = on // whether it runs or not: the catalog has it
-	return x, nil
+	session.Node = node // whether it runs or not: the catalog has it
+	return session, nil
 }
 
 // lock carries out a request through a server that runs. done is called once,
@@ -89,10 +89,10 @@ func (w *world) lock(via *host, o *workload.LockOp, done func(*workload.LockOp))
 		w.check.Sessions.Destroys(o.Session.ID)
 	}
 	done = w.recordLock(via, o, done)
-	via.proc.submit(o.Command(), func(a server.Answer) {
-		o.End, o.Outcome, o.Index, o.Err = w.now, lockOutcome(a), a.Result.Index, a.Err
-		if a.Result.Err != "" {
-			o.Err = fmt.Errorf("%s", a.Result.Err)
+	via.proc.submit(o.Command(), func(resp server.Response) {
+		o.End, o.Outcome, o.Index, o.Err = w.now, lockOutcome(resp), resp.Result.Index, resp.Err
+		if resp.Result.Err != "" {
+			o.Err = fmt.Errorf("%s", resp.Result.Err)
 		}
 		if o.Kind == workload.LockCreate || o.Kind == workload.LockRenew {
 			w.check.Sessions.Renewed(o.Session.ID, o.Begin, o.Outcome == history.Acked)
@@ -102,9 +102,9 @@ func (w *world) lock(via *host, o *workload.LockOp, done func(*workload.LockOp))
 }
 
 // lockOutcome says what may be concluded from an answer.
-func lockOutcome(a server.Answer) history.Outcome {
-	if a.Err == nil && !a.Result.OK && a.Result.Err == "" {
+func lockOutcome(resp server.Response) history.Outcome {
+	if resp.Err == nil && !resp.Result.OK && resp.Result.Err == "" {
 		return history.Unmet
 	}
-	return outcomeOf(history.Put, a)
+	return outcomeOf(history.Put, resp)
 }

@@ -10,26 +10,26 @@ import (
 )
 
 // setNetwork changes all links that have no profile of their own.
-func (p *player) setNetwork(st scenario.Step) (err error) {
-	p.disturbed = p.now
-	p.net.base, err = p.profile(st, p.net.base)
+func (p *runner) setNetwork(st scenario.Step) (err error) {
+	p.disturbedAt = p.now
+	p.net.base, err = p.parseProfile(st, p.net.base)
 	return err
 }
 
 // setLink changes the links between two hosts, both ways.
-func (p *player) setLink(st scenario.Step) error {
+func (p *runner) setLink(st scenario.Step) error {
 	return p.eachLink(st, func(l *link) error {
-		own, err := p.profile(st, *l.profile())
-		if l.leavesDatacenter() && !own.slowerThan(wide) {
-			own.late = nil // it is no fault
+		updated, err := p.parseProfile(st, *l.profile())
+		if l.leavesDatacenter() && !updated.slowerThan(wanProfile) {
+			updated.delayCause = nil // it is no fault
 		}
-		l.own = &own
+		l.override = &updated
 		return err
 	})
 }
 
-// profile returns a profile with what the step changes in it.
-func (p *player) profile(st scenario.Step, f profile) (_ profile, err error) {
+// parseProfile returns a profile with what the step changes in it.
+func (p *runner) parseProfile(st scenario.Step, f profile) (_ profile, err error) {
 	if f.delay, err = st.Duration("delay", f.delay); err != nil {
 		return f, err
 	}
@@ -38,7 +38,7 @@ func (p *player) profile(st scenario.Step, f profile) (_ profile, err error) {
 	}
 	for k := range fault.NetworkRates {
 		if s, ok := st.Named[k.String()]; ok {
-			if f.rates[k], err = percent(s); err != nil {
+			if f.rates[k], err = parsePercent(s); err != nil {
 				return f, err
 			}
 		}
@@ -48,10 +48,10 @@ func (p *player) profile(st scenario.Step, f profile) (_ profile, err error) {
 		if err != nil {
 			return f, err
 		}
-		f.bandwidth, f.slow = int64(n), p.injectIf(n > 0, fault.SlowLink)
+		f.bandwidth, f.bandwidthCause = int64(n), p.injectIf(n > 0, fault.SlowLink)
 	}
 	if _, ok := st.Named["delay"]; ok || st.Named["jitter"] != "" {
-		f.late = p.injectIf(f.slowerThan(lan), fault.Delay)
+		f.delayCause = p.injectIf(f.slowerThan(lanProfile), fault.Delay)
 	}
 	return f, nil
 }
@@ -95,7 +95,7 @@ func (t topology) between(a, b *host) time.Duration {
 	}
 }
 
-func (p *player) setTopology(st scenario.Step) error {
+func (p *runner) setTopology(st scenario.Step) error {
 	i := slices.IndexFunc(topologies, func(t topology) bool { return t.name == st.Args[0] })
 	if i < 0 {
 		return fmt.Errorf("it is: %s", st.Usage())

@@ -19,7 +19,7 @@ var (
 		"A majority of servers that run and reach each other is enough for everything, whatever has become of the others.")
 	ruleProgress = check.NewRule("a quorum makes progress", "raft 2",
 		"A majority of servers that run and reach each other commits what clients ask for.")
-	ruleSeesItself = check.NewRule("a quorum sees itself alive", "swim 4.2",
+	ruleQuorumAlive = check.NewRule("a quorum sees itself alive", "swim 4.2",
 		"Members that run and reach each other take each other for alive, whatever is rumoured elsewhere.")
 	ruleQuorumCatalog = check.NewRule("a quorum's catalog agrees", "praetor, reconciliation",
 		"A leader writes into the catalog that those whom it sees alive are well.")
@@ -34,67 +34,67 @@ var (
 
 // recover ends the faults of some hosts and of the links between them. The
 // faults of all other hosts stay.
-func (p *player) recover(st scenario.Step) error {
-	hs, err := p.recovering(st.Args[0])
+func (p *runner) recover(st scenario.Step) error {
+	hs, err := p.hostsToRecover(st.Args[0])
 	if err != nil {
 		return err
 	}
-	hs = slices.DeleteFunc(hs, func(h *host) bool { return h.proc == nil && h.faults.rotten != nil })
+	hs = slices.DeleteFunc(hs, func(h *host) bool { return h.proc == nil && h.faults.bitRot != nil })
 	p.quorum = hs
-	p.callOff()
-	p.healed++
+	p.cancelTriggers()
+	p.healCount++
 	if len(hs) == 0 {
-		p.say("--", "no quorum is left")
+		p.logf("--", "no quorum is left")
 		return nil
 	}
-	p.noteTroubles()
+	p.recordImpairments()
 	for _, h := range hs {
-		h.mend()
+		h.clearFaults()
 		for _, other := range hs {
 			if h != other {
-				h.link(other).mend()
+				h.link(other).clearFaults()
 			}
 		}
 	}
-	p.say("--", "well again: %s", names(hs))
-	if st.Args[0] == "all" && !p.electable(hs) {
-		p.quorum, p.stranded = nil, true
-		p.say("--", "too many disks are lost for a quorum")
+	p.logf("--", "well again: %s", joinNames(hs))
+	if st.Args[0] == "all" && !p.canElect(hs) {
+		p.quorum, p.quorumLost = nil, true
+		p.logf("--", "too many disks are lost for a quorum")
 	}
 	return nil
 }
 
-// electable reports whether the hosts have a majority in the newest configuration
+// canElect reports whether the hosts have a majority in the newest configuration
 // that they know. Only a lost disk is an excuse for a missing server, because
 // servers that had left have returned.
-func (p *player) electable(hs []*host) bool {
-	var newest server.Status
+func (p *runner) canElect(hs []*host) bool {
+	var latest server.Status
 	for _, h := range hs {
-		if st := h.status(); st != nil && st.ConfigIndex > newest.ConfigIndex {
-			newest = *st
+		if st := h.status(); st != nil && st.ConfigIndex > latest.ConfigIndex {
+			latest = *st
 		}
 	}
-	return newest.ConfigIndex == 0 || majority([]raft.Configuration{newest.Config}, hs)
+	return latest.ConfigIndex == 0 || isMajority([]raft.Configuration{latest.Config}, hs)
 }
 
-// callOff cancels all triggers that have not run: those that wait for a
+// cancelTriggers cancels all triggers that have not run: those that wait for a
 // condition, and those that wait for their delay.
-func (p *player) callOff() {
-	p.ledger.CallOff(p.waiting())
+func (p *runner) cancelTriggers() {
+	p.ledger.CallOff(p.pendingTriggers())
 	for _, t := range p.triggers {
-		t.off = true
+		t.canceled = true
 	}
 	p.triggers = nil
 }
 
-func (p *player) recovering(word string) ([]*host, error) {
+func (p *runner) hostsToRecover(word string) ([]*host, error) {
 	if word == "quorum" {
-		return p.drawQuorum(), nil
+		return p.pickQuorum(), nil
 	}
 	return p.hostsOf(word)
 }
 
-func names(hs []*host) string {
+func joinNames(hs []*host) string {
 	var list []string
 	for _, h := range hs {
 		list = append(list, h.name)
@@ -102,7 +102,7 @@ func names(hs []*host) string {
 	return strings.Join(list, ",")
 }
 
-// drawQuorum draws a smallest set of servers that can elect a leader. It must
+// pickQuorum draws a smallest set of servers that can elect a leader. It must
 // be a majority of every configuration that some server believes to be the
 // newest, and at least one of its servers must know the cluster. A server that
 // does not know a configuration cannot elect by it, and before the
@@ -110,7 +110,7 @@ func names(hs []*host) string {
 //
 // The result is empty if too many servers have lost their disks, or while
 // nothing is committed: founding the cluster takes all servers.
-func (p *player) drawQuorum() []*host {
+func (p *runner) pickQuorum() []*host {
 	if !slices.ContainsFunc(p.members(), func(h *host) bool { st := h.status(); return st != nil && st.Commit > 0 }) {
 		return nil
 	}
@@ -120,23 +120,23 @@ func (p *player) drawQuorum() []*host {
 		if st := h.status(); st != nil && len(st.Config.Voters) > 0 {
 			configs = append(configs, st.Config)
 		}
-		if !h.spec.client && h.faults.rotten == nil {
+		if !h.spec.client && h.faults.bitRot == nil {
 			hs = append(hs, h)
 		}
 	}
-	draw := p.draw("quorum", p.step)
-	draw.Shuffle(len(hs), func(i, j int) { hs[i], hs[j] = hs[j], hs[i] })
-	enough := func(hs []*host) bool {
-		return majority(configs, hs) && slices.ContainsFunc(hs, func(h *host) bool {
+	rng := p.stepRand("quorum", p.step)
+	rng.Shuffle(len(hs), func(i, j int) { hs[i], hs[j] = hs[j], hs[i] })
+	isQuorum := func(hs []*host) bool {
+		return isMajority(configs, hs) && slices.ContainsFunc(hs, func(h *host) bool {
 			st := h.status()
 			return st != nil && len(st.Config.Voters) > 0
 		})
 	}
-	if !enough(hs) {
+	if !isQuorum(hs) {
 		return nil
 	}
 	for i := 0; i < len(hs); {
-		if fewer := slices.Concat(hs[:i], hs[i+1:]); enough(fewer) {
+		if fewer := slices.Concat(hs[:i], hs[i+1:]); isQuorum(fewer) {
 			hs = fewer
 		} else {
 			i++
@@ -146,8 +146,8 @@ func (p *player) drawQuorum() []*host {
 	return hs
 }
 
-// majority reports whether the hosts are a majority of each configuration.
-func majority(configs []raft.Configuration, hs []*host) bool {
+// isMajority reports whether the hosts are a majority of each configuration.
+func isMajority(configs []raft.Configuration, hs []*host) bool {
 	for _, c := range configs {
 		n := 0
 		for _, v := range c.Voters {
@@ -165,27 +165,27 @@ func majority(configs []raft.Configuration, hs []*host) bool {
 // progress checks that the recovered quorum does its work again: it has a
 // leader and accepts a write, its servers see each other alive, and the catalog
 // says so.
-func (p *player) progress(scenario.Step) error {
+func (p *runner) progress(scenario.Step) error {
 	if len(p.quorum) == 0 {
 		return nil
 	}
 	p.workloads().StopClients()
-	p.runUntil(p.now+check.BoundFound, func() bool { p.keepUp(); return p.quorumLed() || p.quorumFound() })
+	p.runUntil(p.now+check.BoundFound, func() bool { p.restartQuorum(); return p.quorumHasLeader() || p.quorumKnowsAddresses() })
 	for _, stage := range []struct {
-		rule  *check.Rule
-		bound time.Duration
-		holds func() bool
+		rule    *check.Rule
+		timeout time.Duration
+		holds   func() bool
 	}{
-		{ruleElects, check.BoundLeader, p.quorumLed},
+		{ruleElects, check.BoundLeader, p.quorumHasLeader},
 		{ruleProgress, check.BoundProgress, p.quorumWriter()},
-		{ruleSeesItself, check.BoundGossip, p.quorumAlive()},
+		{ruleQuorumAlive, check.BoundGossip, p.quorumAlive()},
 		{ruleQuorumCatalog, check.BoundCatalog, p.quorumPassing()},
 	} {
 		start := p.now
-		holds := func() bool { p.keepUp(); return stage.holds() }
-		ok := p.runUntil(p.now+stage.bound, holds)
-		if !ok && stage.bound == check.BoundGossip { // one of the dead is looked for, drawn at random
-			ok = p.runUntil(p.now+time.Duration(p.mostDead()-1)*check.BoundGossip, holds)
+		holds := func() bool { p.restartQuorum(); return stage.holds() }
+		ok := p.runUntil(p.now+stage.timeout, holds)
+		if !ok && stage.timeout == check.BoundGossip { // one of the dead is looked for, drawn at random
+			ok = p.runUntil(p.now+time.Duration(p.maxDeadMembers()-1)*check.BoundGossip, holds)
 		}
 		if !ok {
 			p.Fail(stage.rule, hostNames(p.quorum), "not within %v", (p.now - start).Round(time.Second))
@@ -193,34 +193,34 @@ func (p *player) progress(scenario.Step) error {
 		}
 		p.trace.line(p.now, "--", "%s: after %v", stage.rule.Name, (p.now - start).Round(time.Millisecond))
 	}
-	p.settled = true
+	p.progressPassed = true
 	return nil
 }
 
-// keepUp restarts servers of the quorum that were about to resign or leave when
+// restartQuorum restarts servers of the quorum that were about to resign or leave when
 // it recovered.
-func (p *player) keepUp() {
+func (p *runner) restartQuorum() {
 	for _, h := range p.quorum {
 		h.boot() // unless it runs
 	}
 }
 
-func hostNames(hs []*host) []string { return strings.Split(names(hs), ",") }
+func hostNames(hs []*host) []string { return strings.Split(joinNames(hs), ",") }
 
-// quorumLed: somebody leads, and one of the quorum knows.
-func (p *player) quorumLed() bool {
+// quorumHasLeader: somebody leads, and one of the quorum knows.
+func (p *runner) quorumHasLeader() bool {
 	l := p.leader()
 	return l != nil && slices.ContainsFunc(p.quorum, func(h *host) bool {
 		return h.proc != nil && h.proc.server != nil && h.proc.server.Status().Leader == l.id
 	})
 }
 
-// quorumFound: each server of the quorum knows where the voters of it are. Until
+// quorumKnowsAddresses: each server of the quorum knows where the voters of it are. Until
 // then an election may have to wait for gossip.
-func (p *player) quorumFound() bool {
+func (p *runner) quorumKnowsAddresses() bool {
 	for _, h := range p.quorum {
 		for _, other := range p.quorum {
-			if h != other && h.proc != nil && h.proc.server != nil && other.proc != nil && !h.proc.finds(other) {
+			if h != other && h.proc != nil && h.proc.server != nil && other.proc != nil && !h.proc.knowsAddressOf(other) {
 				return false
 			}
 		}
@@ -228,9 +228,9 @@ func (p *player) quorumFound() bool {
 	return true
 }
 
-// finds reports whether this server would send what is for another voter to
+// knowsAddressOf reports whether this server would send what is for another voter to
 // where that is: gossip tells it, or else the configuration.
-func (p *process) finds(other *host) bool {
+func (p *process) knowsAddressOf(other *host) bool {
 	voters := p.server.Status().Config.Voters
 	i := slices.IndexFunc(voters, func(v raft.Peer) bool { return v.ID == other.id })
 	m, known := p.core.Member(other.name)
@@ -246,22 +246,22 @@ func (p *process) finds(other *host) bool {
 // quorumWriter returns a condition that writes a key through one server of the
 // quorum after the other, until one write succeeds. A leader from outside of
 // the quorum may be out of reach for some of them, but never for all.
-func (p *player) quorumWriter() func() bool {
-	asked, busy, done := 0, false, false
+func (p *runner) quorumWriter() func() bool {
+	attempts, busy, done := 0, false, false
 	return func() bool {
 		if len(p.quorum) == 0 {
 			return true
 		}
-		via := p.quorum[asked%len(p.quorum)]
+		via := p.quorum[attempts%len(p.quorum)]
 		if !busy && via.spec.client {
-			asked++
+			attempts++
 		} else if !busy && via.proc != nil {
 			busy = true
-			p.put(via, "progress", fmt.Sprintf("progress.%d.%d", p.step.Line, asked), func(op *history.Op) {
+			p.put(via, "progress", fmt.Sprintf("progress.%d.%d", p.step.Line, attempts), func(op *history.Op) {
 				done = done || op.Outcome == history.Acked
 				p.after(100*time.Millisecond, func() { busy = false })
 			})
-			asked++
+			attempts++
 		}
 		return done
 	}
@@ -271,28 +271,28 @@ func (p *player) quorumWriter() func() bool {
 // for alive, not all at one time. Members outside of it may hear nothing of one
 // of the quorum, and be heard: they declare it dead for ever, and it can do no
 // more than refute each time. So does the catalog, which follows gossip.
-func (p *player) quorumAlive() func() bool {
-	return p.each(func(h, other *host) bool { return h.proc != nil && h.proc.sees(other) })
+func (p *runner) quorumAlive() func() bool {
+	return p.everyPairOnce(func(h, other *host) bool { return h.proc != nil && h.proc.seesAlive(other) })
 }
 
-// mostDead returns how many members one of the quorum takes for dead, at most,
+// maxDeadMembers returns how many members one of the quorum takes for dead, at most,
 // and at least 1.
-func (p *player) mostDead() int {
-	most := 1
+func (p *runner) maxDeadMembers() int {
+	highest := 1
 	for _, h := range p.quorum {
 		dead := 0
 		for _, other := range p.hosts {
-			if h.proc != nil && h.proc.member(other) == "dead" {
+			if h.proc != nil && h.proc.memberState(other) == "dead" {
 				dead++
 			}
 		}
-		most = max(most, dead)
+		highest = max(highest, dead)
 	}
-	return most
+	return highest
 }
 
-// each returns a condition: something has been so of each two of the quorum.
-func (p *player) each(so func(h, other *host) bool) func() bool {
+// everyPairOnce returns a condition: something has been so of each two of the quorum.
+func (p *runner) everyPairOnce(pred func(h, other *host) bool) func() bool {
 	type pair struct{ h, other *host }
 	var missing []pair
 	for _, h := range p.quorum {
@@ -302,15 +302,15 @@ func (p *player) each(so func(h, other *host) bool) func() bool {
 	}
 	return func() bool {
 		missing = slices.DeleteFunc(missing, func(m pair) bool {
-			stay := slices.Contains(p.quorum, m.h) && slices.Contains(p.quorum, m.other)
-			return !stay || so(m.h, m.other)
+			inQuorum := slices.Contains(p.quorum, m.h) && slices.Contains(p.quorum, m.other)
+			return !inQuorum || pred(m.h, m.other)
 		})
 		return len(missing) == 0
 	}
 }
 
-// sees reports whether this agent takes the one on another host for alive.
-func (p *process) sees(other *host) bool {
+// seesAlive reports whether this agent takes the one on another host for alive.
+func (p *process) seesAlive(other *host) bool {
 	m, known := p.core.Member(other.name)
 	return known && m.ID == string(other.id) && m.State.Live()
 }
@@ -318,8 +318,8 @@ func (p *process) sees(other *host) bool {
 // quorumPassing returns a condition: the catalog of the leader has said of each
 // of the quorum that it is well. A leader that is not of the quorum says what
 // it sees from where it is.
-func (p *player) quorumPassing() func() bool {
-	return p.each(func(_, other *host) bool {
+func (p *runner) quorumPassing() func() bool {
+	return p.everyPairOnce(func(_, other *host) bool {
 		l := p.leader()
 		return l != nil && (!slices.Contains(p.quorum, l) || check.Health(l.proc.server.View(), other.name) == catalog.Passing)
 	})
@@ -330,5 +330,5 @@ func (h *host) status() *server.Status {
 	if h.proc != nil && h.proc.server != nil {
 		return h.proc.server.Status()
 	}
-	return h.last
+	return h.lastStatus
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // registerService registers an instance with the agent of a host.
-func (p *player) registerService(st scenario.Step) error {
+func (p *runner) registerService(st scenario.Step) error {
 	def, err := serviceOf(st, st.Args[1])
 	if err != nil {
 		return err
@@ -52,16 +52,16 @@ func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
 	if d.Spec.Weights.Passing, err = st.Number("weight"); err != nil {
 		return d, err
 	}
-	every, err := st.Duration("every", 10*time.Second)
+	interval, err := st.Duration("every", 10*time.Second)
 	if err != nil {
 		return d, err
 	}
 	c := local.Check{Notes: st.Named["notes"]}
 	switch st.Named["check"] {
 	case "", "http":
-		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: every, Timeout: every}
+		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval}
 	case "ttl":
-		c.Probe = local.Probe{Kind: local.KindTTL, TTL: every}
+		c.Probe = local.Probe{Kind: local.KindTTL, TTL: interval}
 	case "none":
 		return d, nil
 	default:
@@ -84,13 +84,13 @@ func serviceOf(st scenario.Step, name string) (d local.Service, err error) {
 }
 
 // deregisterService takes an instance back from the agent of a host.
-func (p *player) deregisterService(st scenario.Step) error {
+func (p *runner) deregisterService(st scenario.Step) error {
 	return p.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.deregister(st.Args[1]) })
 }
 
 // eachAgent does something at the agent of each host, and says so when there is
 // no agent to do it.
-func (p *player) eachAgent(word string, do func(*host) (bool, error)) error {
+func (p *runner) eachAgent(word string, do func(*host) (bool, error)) error {
 	hs, err := p.hostsOf(word)
 	if err != nil {
 		return err
@@ -100,14 +100,14 @@ func (p *player) eachAgent(word string, do func(*host) (bool, error)) error {
 		case err != nil:
 			return err
 		case !done:
-			p.say(h.name, "agent: nobody is there who can do that")
+			p.logf(h.name, "agent: nobody is there who can do that")
 		}
 	}
 	return nil
 }
 
-// turnService gives the instances of that ID on some hosts another health.
-func (p *player) turnService(st scenario.Step) error {
+// setServiceStatus gives the instances of that ID on some hosts another health.
+func (p *runner) setServiceStatus(st scenario.Step) error {
 	status := st.Args[2]
 	if !slices.Contains([]string{catalog.Passing, catalog.Warning, catalog.Critical, workload.Silent}, status) {
 		return fmt.Errorf("%s is none of passing, warning, critical and silent", status)
@@ -121,41 +121,41 @@ func (p *player) turnService(st scenario.Step) error {
 		if a == nil {
 			return fmt.Errorf("%s runs no %s", h.name, st.Args[1])
 		}
-		a.turn(status)
+		a.setStatus(status)
 	}
 	return nil
 }
 
 // maintenance puts a host, or a service on it, into maintenance or takes it out.
-func (p *player) maintenance(st scenario.Step) error {
-	id, on := "", st.Args[len(st.Args)-1]
+func (p *runner) maintenance(st scenario.Step) error {
+	id, mode := "", st.Args[len(st.Args)-1]
 	if len(st.Args) == 3 {
 		id = st.Args[1]
 	}
-	if on != "on" && on != "off" {
-		return fmt.Errorf("%s is neither on nor off", on)
+	if mode != "on" && mode != "off" {
+		return fmt.Errorf("%s is neither on nor off", mode)
 	}
-	return p.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.maintain(id, on == "on") })
+	return p.eachAgent(st.Args[0], func(h *host) (bool, error) { return h.setMaintenance(id, mode == "on") })
 }
 
 // forget loses what the agents of some hosts have kept of their services; they
 // must be down.
-func (p *player) forget(st scenario.Step) error {
+func (p *runner) forget(st scenario.Step) error {
 	hs, err := p.hostsOf(st.Args[0])
 	for _, h := range hs {
 		if h.proc == nil {
-			h.forget()
+			h.clearSavedState()
 		}
 	}
 	if err == nil {
-		p.didNothing(st, hs)
+		p.logNoOp(st, hs)
 	}
 	return err
 }
 
-// registerOutside writes an instance into the catalog as somebody does who goes
+// catalogRegister writes an instance into the catalog as somebody does who goes
 // past the agents, with its node and a check that says what the step says.
-func (p *player) registerOutside(st scenario.Step) error {
+func (p *runner) catalogRegister(st scenario.Step) error {
 	node, def := st.Args[0], catalog.Service{ID: cmp.Or(st.Named["id"], st.Args[1]), Service: st.Args[1]}
 	def.Weights = catalog.Weights{Passing: 1, Warning: 1}
 	reg := catalog.Registration{
@@ -171,37 +171,37 @@ func (p *player) registerOutside(st scenario.Step) error {
 	return p.writeCatalog(st, state.RegisterCommand(reg))
 }
 
-// deregisterOutside removes a node, or a service of it, from the catalog, past
+// catalogDeregister removes a node, or a service of it, from the catalog, past
 // its agent.
-func (p *player) deregisterOutside(st scenario.Step) error {
+func (p *runner) catalogDeregister(st scenario.Step) error {
 	d := catalog.Deregistration{Node: st.Args[0]}
 	if len(st.Args) == 2 {
 		d.ServiceID = st.Args[1]
 	} else {
-		p.expelled = append(p.expelled, d.Node)
+		p.deregistered = append(p.deregistered, d.Node)
 	}
 	return p.writeCatalog(st, state.DeregisterCommand(d))
 }
 
-func (p *player) writeCatalog(st scenario.Step, cmd []byte) error {
-	if len(p.liveIn(p.group)) == 0 {
-		p.say("outside", "catalog: no server runs that could be asked")
+func (p *runner) writeCatalog(st scenario.Step, cmd []byte) error {
+	if len(p.runningServersIn(p.group)) == 0 {
+		p.logf("outside", "catalog: no server runs that could be asked")
 		return nil
 	}
 	via, err := p.via(st)
 	if err != nil {
 		return err
 	}
-	via.proc.submit(cmd, func(a server.Answer) {
-		if a.Err != nil {
-			p.say(via.name, "catalog: a write from outside has failed: %v", a.Err)
+	via.proc.submit(cmd, func(resp server.Response) {
+		if resp.Err != nil {
+			p.logf(via.name, "catalog: a write from outside has failed: %v", resp.Err)
 		}
 	})
 	return nil
 }
 
 // lookupStep looks a service up and waits for the answer.
-func (p *player) lookupStep(st scenario.Step) error {
+func (p *runner) lookupStep(st scenario.Step) error {
 	hs, err := p.hostsOf(cmp.Or(st.Named["via"], "all"))
 	if err != nil {
 		return err
@@ -220,23 +220,23 @@ func (p *player) lookupStep(st scenario.Step) error {
 			return err
 		}
 	}
-	via, over := hs[0], false
+	via, finished := hs[0], false
 	p.resolve(via, st.Args[0], func(a check.Answer) {
-		over = true
-		p.say("client", "dns: %s via %s: %v", st.Args[0], via.name, a)
+		finished = true
+		p.logf("client", "dns: %s via %s: %v", st.Args[0], via.name, a)
 		if want >= 0 && len(a.Places) != want {
-			p.Fail(ruleExpected, []string{via.name}, "line %d: %q: %v, which is not %d", st.Line, st.Text, a, want)
+			p.Fail(ruleExpectations, []string{via.name}, "line %d: %q: %v, which is not %d", st.Line, st.Text, a, want)
 		}
 	})
-	if !nowait && !p.runUntil(p.now+patience, func() bool { return over }) {
-		p.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no answer within %v", st.Line, st.Text, patience)
+	if !nowait && !p.runUntil(p.now+requestTimeout, func() bool { return finished }) {
+		p.Fail(check.RuleOneAnswer, []string{via.name}, "line %d: %q: no answer within %v", st.Line, st.Text, requestTimeout)
 	}
 	return nil
 }
 
-// agents adds so many hosts with client agents on them, a1, a2 and so on, and
+// addAgents adds so many hosts with client agents on them, a1, a2 and so on, and
 // starts them. They join the servers of the group, or whom the step names.
-func (p *player) agents(st scenario.Step) error {
+func (p *runner) addAgents(st scenario.Step) error {
 	n, err := strconv.Atoi(st.Args[0])
 	if err != nil || n < 1 || n > 1000 {
 		return fmt.Errorf("%q is not a number from 1 to 1000", st.Args[0])
@@ -245,16 +245,16 @@ func (p *player) agents(st scenario.Step) error {
 	if err != nil {
 		return err
 	}
-	others := len(slices.DeleteFunc(slices.Clone(p.hosts), func(h *host) bool { return !h.spec.client }))
+	existing := len(slices.DeleteFunc(slices.Clone(p.hosts), func(h *host) bool { return !h.spec.client }))
 	for i := range n {
-		h := p.newHost(fmt.Sprintf("a%d", others+i+1), s)
+		h := p.newHost(fmt.Sprintf("a%d", existing+i+1), s)
 		p.after(kernel.Uniform(kernel.Stream(p.seed, "boot "+h.name), 0, bootSpread), h.boot)
 	}
 	return nil
 }
 
-// agent adds one host with a client agent and starts it.
-func (p *player) agent(st scenario.Step) error {
+// addAgent adds one host with a client agent and starts it.
+func (p *runner) addAgent(st scenario.Step) error {
 	if p.hostNamed(st.Args[0]) != nil {
 		return fmt.Errorf("there is a host %s already", st.Args[0])
 	}
@@ -266,7 +266,7 @@ func (p *player) agent(st scenario.Step) error {
 	return nil
 }
 
-func (p *player) agentSpec(st scenario.Step) (s spec, err error) {
+func (p *runner) agentSpec(st scenario.Step) (s spec, err error) {
 	word := "servers"
 	if w, ok := st.Named["joins"]; ok {
 		word = w
@@ -276,15 +276,15 @@ func (p *player) agentSpec(st scenario.Step) (s spec, err error) {
 	return s, err
 }
 
-// fire fires a user event at an agent: at the one that the step names, or at one
+// fireEvent fires a user event at an agent: at the one that the step names, or at one
 // of those that run, drawn from the seed.
-func (p *player) fire(st scenario.Step) error {
+func (p *runner) fireEvent(st scenario.Step) error {
 	hs, err := p.hostsOf(cmp.Or(st.Named["via"], "all"))
 	hs = slices.DeleteFunc(hs, func(h *host) bool { return h.proc == nil || h.leaving })
 	if err != nil || len(hs) == 0 {
 		return err // nobody is there to ask
 	}
-	h := hs[p.draw("fire", st).IntN(len(hs))]
+	h := hs[p.stepRand("fire", st).IntN(len(hs))]
 	e, err := h.proc.core.Fire(h.proc.now(), swim.UserEvent{
 		Name: st.Args[0], Payload: []byte(h.name), Filter: swim.EventFilter{Node: "n", Service: "s", Tag: "t"},
 	})
@@ -292,6 +292,6 @@ func (p *player) fire(st scenario.Step) error {
 		return err
 	}
 	p.check.UserEvents.Fired(h.proc, e)
-	h.proc.carryOut()
+	h.proc.applyEffects()
 	return nil
 }

@@ -19,19 +19,19 @@ import (
 // gossip, and the directory that is made from it. The counterpart in the real agent
 // is its second gossip.Pool.
 type wanMember struct {
-	proc      *process
-	core      *swim.Pool
-	directory *wan.Directory
-	sessions  map[int]int   // open connections to servers of other datacenters; see call
-	reaches   []string      // the datacenters of which it sees a server alive
-	pause     time.Duration // until look looks again
+	proc        *process
+	core        *swim.Pool
+	directory   *wan.Directory
+	openConns   map[int]int   // open connections to servers of other datacenters; see call
+	reachable   []string      // the datacenters of which it sees a server alive
+	rejoinDelay time.Duration // until look looks again
 }
 
 // The pauses between two looks at who is missing in the pool: short at first, when
 // everything starts.
 const (
-	firstLook = 500 * time.Millisecond
-	lastLook  = time.Minute
+	minRejoinDelay = 500 * time.Millisecond
+	maxRejoinDelay = time.Minute
 )
 
 // newWANMember makes a server a member of the pool of all datacenters.
@@ -41,13 +41,13 @@ func newWANMember(p *process) (*wanMember, error) {
 	c.Name, c.ID, c.Label = h.name, string(h.id), "*wan*"
 	c.Addr = netip.AddrPortFrom(h.gossip.Addr(), portWAN)
 	c.Tags = roster.ServerTags(h.datacenter(), "sim", portServer)
-	c.Rand = kernel.Stream(h.world.seed, fmt.Sprintf("wan %s %d", h.name, p.life))
+	c.Rand = kernel.Stream(h.world.seed, fmt.Sprintf("wan %s %d", h.name, p.generation))
 	core, err := swim.New(p.now(), c)
 	m := &wanMember{
-		proc: p, core: core, pause: firstLook,
-		directory: wan.New(h.datacenter(), string(h.id)), sessions: map[int]int{},
+		proc: p, core: core, rejoinDelay: minRejoinDelay,
+		directory: wan.New(h.datacenter(), string(h.id)), openConns: map[int]int{},
 	}
-	p.later(0, m.look)
+	p.after(0, m.rejoin)
 	return m, err
 }
 
@@ -66,9 +66,9 @@ func (m *wanMember) deadline() time.Duration {
 	return m.core.Deadline()
 }
 
-// carryOut does what gossip asks for. local is what gossip within the datacenter has
+// applyEffects does what gossip asks for. local is what gossip within the datacenter has
 // told meanwhile: a server that is new there is brought into this pool, too.
-func (m *wanMember) carryOut(local []swim.Event) {
+func (m *wanMember) applyEffects(lanEvents []swim.Event) {
 	if m == nil {
 		return
 	}
@@ -81,60 +81,60 @@ func (m *wanMember) carryOut(local []swim.Event) {
 		w.startExchange(m.proc, s)
 	}
 	if len(e.Events) > 0 {
-		m.changed()
+		m.onMembersChanged()
 	}
-	if slices.ContainsFunc(local, func(e swim.Event) bool { return e.Kind == swim.Joined }) {
-		m.bringIn()
+	if slices.ContainsFunc(lanEvents, func(e swim.Event) bool { return e.Kind == swim.Joined }) {
+		m.joinLocalServers()
 	}
 }
 
-// changed takes in that the members have changed.
-func (m *wanMember) changed() {
+// onMembersChanged takes in that the members have changed.
+func (m *wanMember) onMembersChanged() {
 	h := m.proc.host
 	m.directory.Update(m.core.Members(), m.core.RTT)
 	var seen []*host
 	for _, other := range h.world.hosts {
-		if other.group != h.group && m.sees(other) {
+		if other.group != h.group && m.seesAlive(other) {
 			seen = append(seen, other)
 		}
 	}
 	if len(seen) > 0 { // else it keeps the old ones, to find them again
-		h.abroad = seen
+		h.wanPeers = seen
 	}
 	var names []string
 	for _, other := range seen {
 		names = append(names, other.datacenter())
 	}
 	slices.Sort(names)
-	if names = slices.Compact(names); !slices.Equal(names, m.reaches) {
-		m.reaches = names
-		h.world.say(h.name, "wan: sees %s", cmp.Or(strings.Join(names, " and "), "no other datacenter"))
+	if names = slices.Compact(names); !slices.Equal(names, m.reachable) {
+		m.reachable = names
+		h.world.logf(h.name, "wan: sees %s", cmp.Or(strings.Join(names, " and "), "no other datacenter"))
 	}
 }
 
-// sees reports whether the server takes one of another datacenter for alive.
-func (m *wanMember) sees(other *host) bool {
+// seesAlive reports whether the server takes one of another datacenter for alive.
+func (m *wanMember) seesAlive(other *host) bool {
 	f, known := m.core.Member(other.name)
 	return known && f.ID == string(other.id) && f.State.Live()
 }
 
-// look brings in who is missing, now and again and again.
-func (m *wanMember) look() {
+// rejoin brings in who is missing, now and again and again.
+func (m *wanMember) rejoin() {
 	m.directory.Update(m.core.Members(), m.core.RTT)
 	if len(m.directory.Names()) == 1 {
-		for _, h := range m.proc.host.abroad {
+		for _, h := range m.proc.host.wanPeers {
 			m.core.Join(m.proc.now(), netip.AddrPortFrom(h.gossip.Addr(), portWAN))
 		}
 	}
-	m.bringIn()
-	m.proc.carryOut()
-	m.proc.later(m.pause, m.look)
-	m.pause = min(2*m.pause, lastLook)
+	m.joinLocalServers()
+	m.proc.applyEffects()
+	m.proc.after(m.rejoinDelay, m.rejoin)
+	m.rejoinDelay = min(2*m.rejoinDelay, maxRejoinDelay)
 }
 
-// bringIn lets the servers of this datacenter join that are not in the pool yet, so
+// joinLocalServers lets the servers of this datacenter join that are not in the pool yet, so
 // that it is enough if one of them was told where another datacenter is.
-func (m *wanMember) bringIn() {
+func (m *wanMember) joinLocalServers() {
 	local, suffix := slices.Clone(m.proc.core.Members()), "."+m.proc.host.datacenter()
 	for i := range local {
 		local[i].Name = strings.TrimSuffix(local[i].Name, suffix) // here it is a part of the host's name

@@ -15,25 +15,25 @@ import (
 )
 
 // workloads returns the simulated users of the run.
-func (p *player) workloads() *workload.Set {
-	if p.load == nil {
-		p.load = workload.NewSet(workloadWorld{p}, p.seed, p.check, &p.ledger)
+func (p *runner) workloads() *workload.Set {
+	if p.workloadSet == nil {
+		p.workloadSet = workload.NewSet(workloadWorld{p}, p.seed, p.check, &p.ledger)
 	}
-	return p.load
+	return p.workloadSet
 }
 
 // workloadWorld implements workload.World, where its methods are documented. If
 // Options.Requests is set, it also records each request as a scenario step, so
 // that the shrinker can replace a workload with the requests that it made.
-type workloadWorld struct{ *player }
+type workloadWorld struct{ *runner }
 
-func (w workloadWorld) After(d time.Duration, do func())    { w.after(d, do) }
-func (w workloadWorld) Group() int                          { return w.group }
-func (w workloadWorld) Datacenters() int                    { return w.datacenters }
-func (w workloadWorld) DatacenterNamed(name string) int     { return w.datacenterNamed(name) }
-func (w workloadWorld) ServiceNames() []string              { return w.serviceNames() }
-func (w workloadWorld) Say(who, format string, args ...any) { w.say(who, format, args...) }
-func (w workloadWorld) Note(who string, e workload.Event)   { w.note(who, e) }
+func (w workloadWorld) After(d time.Duration, do func())       { w.after(d, do) }
+func (w workloadWorld) Group() int                             { return w.group }
+func (w workloadWorld) Datacenters() int                       { return w.datacenters }
+func (w workloadWorld) DatacenterNamed(name string) int        { return w.datacenterNamed(name) }
+func (w workloadWorld) ServiceNames() []string                 { return w.serviceNames() }
+func (w workloadWorld) Say(source, format string, args ...any) { w.logf(source, format, args...) }
+func (w workloadWorld) Note(source string, e workload.Event)   { w.logVerbose(source, e) }
 
 func (w workloadWorld) Select(word string) ([]check.Host, error) {
 	hs, err := w.hostsOf(word)
@@ -45,24 +45,24 @@ func (w workloadWorld) Select(word string) ([]check.Host, error) {
 }
 
 func (w workloadWorld) Ask(client string, via check.Host, a history.Ask, done func(*history.Op)) {
-	w.ask(client, via.(*host), a, done)
+	w.startOp(client, via.(*host), a, done)
 }
 
-func (w workloadWorld) Submit(at check.Agent, command []byte, done func(server.Answer)) {
+func (w workloadWorld) Submit(at check.Agent, command []byte, done func(server.Response)) {
 	at.(*process).submit(command, done)
 }
 
 func (w workloadWorld) Lock(via check.Host, o *workload.LockOp, done func(*workload.LockOp)) {
 	if w.requests != nil {
 		o.Via = via.Name()
-		w.made(o.Line() + unheard)
+		w.logRequest(o.Line() + anyOutcome)
 	}
 	w.lock(via.(*host), o, done)
 }
 
 func (w workloadWorld) LookUp(via check.Host, service string) {
 	if w.requests != nil {
-		w.made(fmt.Sprintf("lookup %s via %s nowait=1", service, via.Name()))
+		w.logRequest(fmt.Sprintf("lookup %s via %s nowait=1", service, via.Name()))
 	}
 	w.resolve(via.(*host), service, func(check.Answer) {})
 }
@@ -72,19 +72,19 @@ func (w workloadWorld) Execute(via check.Host, query string, rng *rand.Rand, don
 }
 
 func (w workloadWorld) Restore(client string, at check.Host, backup []byte) {
-	p, via := w.player, at.(*host)
+	p, via := w.runner, at.(*host)
 	p.restores++
 	commands := model.Restore(uint64(p.restores), backup, 4096)
 	// To the rules for clients it is a deletion of all keys.
 	op := &history.Op{Ask: history.Ask{Kind: history.DeleteTree}, Client: client, Via: via.name, Group: via.group, Begin: p.now}
 	p.check.Begun(op)
 	p.check.Restores([]*history.Op{op}, commands[len(commands)-1])
-	p.say(client, "restores its backup")
-	p.send(via, &restore{writes: []*history.Op{op}}, commands)
+	p.logf(client, "restores its backup")
+	p.sendRestore(via, &restore{writes: []*history.Op{op}}, commands)
 }
 
 func (w workloadWorld) NewAuthenticator(trust acl.Trust) workload.Authenticator {
-	return &authenticator{trust: trust, guards: map[*process]*guard{}}
+	return &authenticator{trust: trust, states: map[*process]*tokenState{}}
 }
 
 func (w workloadWorld) Install(on check.Host, def local.Service) (workload.Service, error) {
@@ -99,24 +99,24 @@ func (w workloadWorld) Install(on check.Host, def local.Service) (workload.Servi
 type workloadService struct{ *app }
 
 func (a workloadService) Host() check.Host { return a.host }
-func (a workloadService) Registered() bool { return a.known > 0 }
-func (a workloadService) Register()        { a.enroll() }
+func (a workloadService) Registered() bool { return a.registeredAt > 0 }
+func (a workloadService) Register()        { a.registerWithRetry() }
 
 func (a workloadService) Retag(tag string) {
 	a.def.Spec.Tags = []string{tag}
-	a.enroll()
+	a.registerWithRetry()
 }
 
 func (a workloadService) Deregister() {
 	if w := a.host.world; w.requests != nil {
-		w.made(fmt.Sprintf("deregister %s %s", a.host.name, a.def.Spec.ID))
+		w.logRequest(fmt.Sprintf("deregister %s %s", a.host.name, a.def.Spec.ID))
 	}
 	a.host.deregister(a.def.Spec.ID)
 }
 
 func (a workloadService) SetStatus(status string) {
 	if w := a.host.world; w.requests != nil {
-		w.made(fmt.Sprintf("turn %s %s %s", a.host.name, a.def.Spec.ID, status))
+		w.logRequest(fmt.Sprintf("turn %s %s %s", a.host.name, a.def.Spec.ID, status))
 	}
-	a.turn(status)
+	a.setStatus(status)
 }

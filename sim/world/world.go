@@ -44,21 +44,21 @@ type world struct {
 	scratch   []byte        // memory for the message that is being encoded
 	packetLog *PacketLog    // collects the faults of single packets; or nil
 	until     time.Duration // the run ends at this time; 0: with its steps
-	most      int           // the run ends after so many events; 0: no limit
+	maxEvents int           // the run ends after so many events; 0: no limit
 
-	longestBurst time.Duration // 0: effects are taken after each event
+	maxBurst time.Duration // 0: effects are taken after each event
 
-	expelled  []string      // nodes that were deregistered from the catalog
-	disturbed time.Duration // when a fault last struck or had an effect
-	quietFor  time.Duration // of the step "quiet" that is judging; 0: none is
-	settled   bool          // a step "progress" has passed
-	early     []string      // the rules that the last "quiet" was too short for
+	deregistered   []string      // nodes that were deregistered from the catalog
+	disturbedAt    time.Duration // when a fault last struck or had an effect
+	quietFor       time.Duration // of the step "quiet" that is judging; 0: none is
+	progressPassed bool          // a step "progress" has passed
+	uncheckedRules []string      // the rules that the last "quiet" was too short for
 
 	counts Counts
 	ledger fault.Ledger
 	failed *Failure
 
-	overlooked []string // rules that the scenario switches off
+	disabledRules []string // rules that the scenario switches off
 }
 
 // Counts says how much a run did.
@@ -92,7 +92,7 @@ func (c *Counts) Add(d Counts) {
 
 func newWorld(seed uint64, replay string, out io.Writer, verbose bool) *world {
 	w := &world{seed: seed, replay: replay, trace: newTrace(out, verbose)}
-	w.net = network{base: lan}
+	w.net = network{base: lanProfile}
 	w.check = check.New(w)
 	return w
 }
@@ -103,7 +103,7 @@ func (w *world) after(d time.Duration, do func()) { w.at(w.now+d, do) }
 // at calls do at time t.
 func (w *world) at(t time.Duration, do func()) {
 	if w.record != nil {
-		do = w.record.put(do)
+		do = w.record.withCause(do)
 	}
 	w.queue.Add(max(t, w.now), do)
 }
@@ -115,7 +115,7 @@ func (w *world) run(end time.Duration) { w.runUntil(end, func() bool { return fa
 // reports whether the condition holds. Once the run has failed or is over, it
 // returns false.
 func (w *world) runUntil(end time.Duration, condition func() bool) bool {
-	for w.failed == nil && !w.over() && !condition() {
+	for w.failed == nil && !w.limitReached() && !condition() {
 		at, ok := w.queue.Next()
 		if !ok || at > end {
 			w.now = max(w.now, end)
@@ -123,27 +123,27 @@ func (w *world) runUntil(end time.Duration, condition func() bool) bool {
 		}
 		w.step()
 	}
-	return w.failed == nil && !w.over()
+	return w.failed == nil && !w.limitReached()
 }
 
-// mostEvents bounds a run. A bug may let servers send each other messages for
+// hardEventLimit bounds a run. A bug may let servers send each other messages for
 // ever without breaking any other rule, and a search would never end. The longest
 // correct random runs have a tenth of this number.
-const mostEvents = 5_000_000
+const hardEventLimit = 5_000_000
 
-// over reports whether the run has reached its limit of time or events. The
+// limitReached reports whether the run has reached its limit of time or events. The
 // steps that remain are skipped, which is no failure.
-func (w *world) over() bool {
-	return w.until > 0 && w.now > w.until || w.most > 0 && w.counts.Events > w.most
+func (w *world) limitReached() bool {
+	return w.until > 0 && w.now > w.until || w.maxEvents > 0 && w.counts.Events > w.maxEvents
 }
 
 // step handles the next event.
 func (w *world) step() {
-	defer w.catch()
+	defer w.recoverPanic()
 	e := w.queue.Take()
 	w.now = e.At
-	if w.counts.Events++; w.counts.Events == mostEvents {
-		w.Fail(ruleDeadlines, nil, "%d events have happened, and no end is in sight", mostEvents)
+	if w.counts.Events++; w.counts.Events == hardEventLimit {
+		w.Fail(ruleDeadlines, nil, "%d events have happened, and no end is in sight", hardEventLimit)
 		return
 	}
 	e.Do()
@@ -152,15 +152,15 @@ func (w *world) step() {
 	}
 }
 
-// catch turns a panic into a failure of the run: an invariant is broken.
-func (w *world) catch() {
+// recoverPanic turns a panic into a failure of the run: an invariant is broken.
+func (w *world) recoverPanic() {
 	if r := recover(); r != nil {
-		w.Fail(rulePanic, nil, "%v\n%s", r, culprit(string(debug.Stack())))
+		w.Fail(rulePanic, nil, "%v\n%s", r, panicFrames(string(debug.Stack())))
 	}
 }
 
-// culprit returns the lines of a stack trace that follow the call of panic.
-func culprit(stack string) string {
+// panicFrames returns the lines of a stack trace that follow the call of panic.
+func panicFrames(stack string) string {
 	if _, rest, ok := strings.Cut(stack, "panic("); ok {
 		stack = rest
 	}
@@ -168,16 +168,16 @@ func culprit(stack string) string {
 	return strings.Join(lines[min(2, len(lines)):min(14, len(lines))], "\n")
 }
 
-// say adds a line to the trace, and fires the triggers that wait for it.
-func (w *world) say(who, format string, args ...any) {
-	w.trace.line(w.now, who, format, args...)
-	if !w.listened() {
+// logf adds a line to the trace, and fires the triggers that wait for it.
+func (w *world) logf(source, format string, args ...any) {
+	w.trace.line(w.now, source, format, args...)
+	if !w.hasListeners() {
 		return
 	}
-	if h := w.hostNamed(who); h != nil {
-		h.happens(hostEvent{kind: scenario.Says, text: fmt.Sprintf(format, args...)})
+	if h := w.hostNamed(source); h != nil {
+		h.emit(hostEvent{kind: scenario.Says, text: fmt.Sprintf(format, args...)})
 	}
 }
 
-// note adds a line that only a verbose trace shows.
-func (w *world) note(who string, n workload.Event) { w.trace.note(w.now, who, n) }
+// logVerbose adds a line that only a verbose trace shows.
+func (w *world) logVerbose(source string, n workload.Event) { w.trace.note(w.now, source, n) }

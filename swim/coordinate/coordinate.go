@@ -20,11 +20,11 @@ const (
 	// Size is the size of an encoded coordinate, in bytes.
 	Size = 8 * (Dimensions + 3)
 
-	// farthest bounds every component of a coordinate, in seconds. It is ten
+	// maxComponent bounds every component of a coordinate, in seconds. It is ten
 	// times the longest round trip that is accepted.
-	farthest = 100.0
-	// nothing is the time below which a distance counts as zero, in seconds.
-	nothing = 1e-6
+	maxComponent = 100.0
+	// zeroThreshold is the time below which a distance counts as zero, in seconds.
+	zeroThreshold = 1e-6
 )
 
 // Coordinate is the position of a member in the network. The names and units
@@ -42,11 +42,11 @@ func Origin() Coordinate { return Coordinate{Error: ErrorMax, Height: HeightMin}
 // Valid reports whether every part of c is finite and within its bounds.
 func (c Coordinate) Valid() bool {
 	for _, v := range c.Vec {
-		if !within(v, -farthest, farthest) {
+		if !within(v, -maxComponent, maxComponent) {
 			return false
 		}
 	}
-	return within(c.Error, 0, ErrorMax) && within(c.Adjustment, -farthest, farthest) && within(c.Height, 0, farthest)
+	return within(c.Error, 0, ErrorMax) && within(c.Adjustment, -maxComponent, maxComponent) && within(c.Height, 0, maxComponent)
 }
 
 // within reports whether v is in range. It is false for NaN.
@@ -55,21 +55,21 @@ func within(v, low, high float64) bool { return v >= low && v <= high }
 // DistanceTo returns the round trip that the coordinates of two members
 // predict. Both must be Valid.
 func (c Coordinate) DistanceTo(other Coordinate) time.Duration {
-	d := c.raw(&other)
+	d := c.rawDistance(&other)
 	if adjusted := d + c.Adjustment + other.Adjustment; adjusted > 0 {
 		d = adjusted
 	}
 	return time.Duration(d * float64(time.Second))
 }
 
-// raw returns the distance without the adjustments, in seconds (vivaldi 5.4).
-func (c *Coordinate) raw(other *Coordinate) float64 {
-	_, length := c.from(other)
+// rawDistance returns the distance without the adjustments, in seconds (vivaldi 5.4).
+func (c *Coordinate) rawDistance(other *Coordinate) float64 {
+	_, length := c.vectorFrom(other)
 	return length + c.Height + other.Height
 }
 
-// from returns the vector from other to c, and its length.
-func (c *Coordinate) from(other *Coordinate) (v [Dimensions]float64, length float64) {
+// vectorFrom returns the vector from other to c, and its length.
+func (c *Coordinate) vectorFrom(other *Coordinate) (v [Dimensions]float64, length float64) {
 	for i := range v {
 		v[i] = c.Vec[i] - other.Vec[i]
 	}

@@ -9,8 +9,8 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// pair is two clients that measure a round trip to each other.
-func pair(t *testing.T, rtt func(i int) time.Duration, rounds int) (a, b *Client) {
+// trainPair is two clients that measure a round trip to each other.
+func trainPair(t *testing.T, rtt func(i int) time.Duration, rounds int) (a, b *Client) {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(1, 2))
 	a, b = NewClient(rng), NewClient(rng)
@@ -25,15 +25,17 @@ func pair(t *testing.T, rtt func(i int) time.Duration, rounds int) (a, b *Client
 	return a, b
 }
 
-func steady(d time.Duration) func(int) time.Duration { return func(int) time.Duration { return d } }
+func constantRTT(d time.Duration) func(int) time.Duration {
+	return func(int) time.Duration { return d }
+}
 
 // Two members that start at the same point move apart until the prediction
 // equals the measurement.
 func TestTwoMembersFindTheirDistance(t *testing.T) {
 	for _, rtt := range []time.Duration{0, 100 * time.Microsecond, 20 * time.Millisecond, 900 * time.Millisecond, maxRTT} {
-		a, b := pair(t, steady(rtt), 400)
+		a, b := trainPair(t, constantRTT(rtt), 400)
 		got := a.DistanceTo(b.Coordinate())
-		if off := (got - rtt).Abs(); off > max(rtt/50, 50*time.Microsecond) {
+		if diff := (got - rtt).Abs(); diff > max(rtt/50, 50*time.Microsecond) {
 			t.Errorf("predicted %v for %v", got, rtt)
 		}
 		if e := a.Coordinate().Error; e > 0.05 && rtt > time.Millisecond {
@@ -46,58 +48,58 @@ func TestTwoMembersFindTheirDistance(t *testing.T) {
 }
 
 // The median of three round trips ignores a single slow one.
-func TestOneSlowAnswerIsIgnored(t *testing.T) {
-	calm, calmPeer := pair(t, steady(10*time.Millisecond), 100)
-	odd, oddPeer := pair(t, func(i int) time.Duration {
+func TestSingleSlowResponseIsIgnored(t *testing.T) {
+	stable, stablePeer := trainPair(t, constantRTT(10*time.Millisecond), 100)
+	spiky, spikyPeer := trainPair(t, func(i int) time.Duration {
 		if i%7 == 3 {
 			return 2 * time.Second
 		}
 		return 10 * time.Millisecond
 	}, 100)
-	if calm.Coordinate() != odd.Coordinate() || calmPeer.Coordinate() != oddPeer.Coordinate() {
-		t.Errorf("one answer in seven of 2 s moved the coordinate:\n%+v\n%+v", calm.Coordinate(), odd.Coordinate())
+	if stable.Coordinate() != spiky.Coordinate() || stablePeer.Coordinate() != spikyPeer.Coordinate() {
+		t.Errorf("one answer in seven of 2 s moved the coordinate:\n%+v\n%+v", stable.Coordinate(), spiky.Coordinate())
 	}
 }
 
 // vivaldi 3.4: the weight of a step is w = ei/(ei+ej).
 func TestMemberWithTheSmallerErrorMovesLess(t *testing.T) {
-	a, _ := pair(t, steady(10*time.Millisecond), 200)
-	before, stranger := a.Coordinate(), NewClient(rand.New(rand.NewPCG(3, 4)))
-	was := stranger.Coordinate()
-	stranger.Update("a", before, 50*time.Millisecond)
-	a.Update("stranger", was, 50*time.Millisecond)
-	mine, its := a.Coordinate(), stranger.Coordinate()
-	_, moved := mine.from(&before)
-	_, movedIt := its.from(&was)
-	if moved*5 > movedIt {
-		t.Errorf("the settled member moved %.6f s, the newcomer %.6f s", moved, movedIt)
+	a, _ := trainPair(t, constantRTT(10*time.Millisecond), 200)
+	before, fresh := a.Coordinate(), NewClient(rand.New(rand.NewPCG(3, 4)))
+	freshBefore := fresh.Coordinate()
+	fresh.Update("a", before, 50*time.Millisecond)
+	a.Update("stranger", freshBefore, 50*time.Millisecond)
+	after, freshAfter := a.Coordinate(), fresh.Coordinate()
+	_, moved := after.vectorFrom(&before)
+	_, freshMoved := freshAfter.vectorFrom(&freshBefore)
+	if moved*5 > freshMoved {
+		t.Errorf("the settled member moved %.6f s, the newcomer %.6f s", moved, freshMoved)
 	}
 }
 
 // A refused update changes neither the coordinate nor the samples.
-func TestRefusedUpdateChangesNothing(t *testing.T) {
+func TestRejectedUpdateChangesNothing(t *testing.T) {
 	good := Origin()
-	spoiled := func(change func(*Coordinate)) Coordinate { c := good; change(&c); return c }
+	modified := func(change func(*Coordinate)) Coordinate { c := good; change(&c); return c }
 	for name, u := range map[string]struct {
-		place Coordinate
+		coord Coordinate
 		rtt   time.Duration
 	}{
 		"a negative round trip": {good, -1},
 		"one over 10 s":         {good, maxRTT + 1},
-		"NaN in the point":      {spoiled(func(c *Coordinate) { c.Vec[3] = math.NaN() }), time.Millisecond},
-		"an infinite height":    {spoiled(func(c *Coordinate) { c.Height = math.Inf(1) }), time.Millisecond},
-		"a negative height":     {spoiled(func(c *Coordinate) { c.Height = -1 }), time.Millisecond},
-		"a negative error":      {spoiled(func(c *Coordinate) { c.Error = -0.1 }), time.Millisecond},
-		"an error of NaN":       {spoiled(func(c *Coordinate) { c.Error = math.NaN() }), time.Millisecond},
-		"a huge adjustment":     {spoiled(func(c *Coordinate) { c.Adjustment = 1e300 }), time.Millisecond},
-		"a point on the moon":   {spoiled(func(c *Coordinate) { c.Vec[0] = 1e308 }), time.Millisecond},
+		"NaN in the point":      {modified(func(c *Coordinate) { c.Vec[3] = math.NaN() }), time.Millisecond},
+		"an infinite height":    {modified(func(c *Coordinate) { c.Height = math.Inf(1) }), time.Millisecond},
+		"a negative height":     {modified(func(c *Coordinate) { c.Height = -1 }), time.Millisecond},
+		"a negative error":      {modified(func(c *Coordinate) { c.Error = -0.1 }), time.Millisecond},
+		"an error of NaN":       {modified(func(c *Coordinate) { c.Error = math.NaN() }), time.Millisecond},
+		"a huge adjustment":     {modified(func(c *Coordinate) { c.Adjustment = 1e300 }), time.Millisecond},
+		"a point on the moon":   {modified(func(c *Coordinate) { c.Vec[0] = 1e308 }), time.Millisecond},
 	} {
-		a, _ := pair(t, steady(time.Millisecond), 3)
+		a, _ := trainPair(t, constantRTT(time.Millisecond), 3)
 		before := a.Coordinate()
-		if err := a.Update("c", u.place, u.rtt); err == nil {
+		if err := a.Update("c", u.coord, u.rtt); err == nil {
 			t.Errorf("%s was taken", name)
 		}
-		if a.Coordinate() != before || len(a.recent) != 1 {
+		if a.Coordinate() != before || len(a.peers) != 1 {
 			t.Errorf("%s changed something", name)
 		}
 	}
@@ -112,9 +114,9 @@ func TestFalseReportsCannotMoveAMemberOutOfBounds(t *testing.T) {
 	for range 20000 {
 		var liar Coordinate
 		for i := range liar.Vec {
-			liar.Vec[i] = farthest * (2*rng.Float64() - 1)
+			liar.Vec[i] = maxComponent * (2*rng.Float64() - 1)
 		}
-		liar.Height, liar.Adjustment = farthest*rng.Float64(), farthest*(2*rng.Float64()-1)
+		liar.Height, liar.Adjustment = maxComponent*rng.Float64(), maxComponent*(2*rng.Float64()-1)
 		if err := c.Update("liar", liar, time.Duration(rng.Int64N(int64(maxRTT)))); err != nil {
 			t.Fatal(err)
 		}
@@ -128,19 +130,19 @@ func TestFalseReportsCannotMoveAMemberOutOfBounds(t *testing.T) {
 }
 
 // Forget removes the samples of a peer.
-func TestForgottenPeersTakeNoMemory(t *testing.T) {
-	a, _ := pair(t, steady(time.Millisecond), 5)
+func TestForgetDropsPeerSamples(t *testing.T) {
+	a, _ := trainPair(t, constantRTT(time.Millisecond), 5)
 	a.Forget("b")
 	a.Forget("nobody")
-	if len(a.recent) != 0 {
-		t.Errorf("%d peers are still remembered", len(a.recent))
+	if len(a.peers) != 0 {
+		t.Errorf("%d peers are still remembered", len(a.peers))
 	}
 }
 
 // Members far from the origin move closer to it, although their distances are
 // right already.
 func TestGravityPullsTowardsTheOrigin(t *testing.T) {
-	a, b := pair(t, steady(500*time.Millisecond), 500)
+	a, b := trainPair(t, constantRTT(500*time.Millisecond), 500)
 	const drift = 20.0
 	a.coord.Vec[0] += drift
 	b.coord.Vec[0] += drift

@@ -47,9 +47,9 @@ func (h History) count(d digest) uint64 {
 	return 0
 }
 
-func (h History) with(r record) History {
-	rest := slices.DeleteFunc(slices.Clone(h.records), func(old record) bool { return old.digest == r.digest })
-	return History{append(rest[max(0, len(rest)-maxRecords+1):], r)}
+func (h History) withRecord(r record) History {
+	others := slices.DeleteFunc(slices.Clone(h.records), func(old record) bool { return old.digest == r.digest })
+	return History{append(others[max(0, len(others)-maxRecords+1):], r)}
 }
 
 // Removed reports whether k has been removed, and not installed again since.
@@ -62,7 +62,7 @@ func (h History) Equal(other History) bool { return slices.Equal(h.records, othe
 func (h History) After(req Request) History {
 	if removed := h.Removed(req.Key); req.Op == Remove && !removed || req.Op == Install && removed {
 		d := req.Key.digest()
-		return h.with(record{d, h.count(d) + 1})
+		return h.withRecord(record{d, h.count(d) + 1})
 	}
 	return h
 }
@@ -71,33 +71,33 @@ func (h History) After(req Request) History {
 // primary first) and the history of a peer. It applies the removals and
 // reinstallations that the member has missed. If its primary key is among the
 // removed ones, the peer's takes its place. If nothing changes, the ring is r itself.
-func (r *Ring) CatchUp(own History, peerKeys []Key, peer History) (*Ring, History) {
-	merged := own
+func (r *Ring) CatchUp(local History, peerKeys []Key, peer History) (*Ring, History) {
+	merged := local
 	for _, rec := range peer.records {
 		known := merged.count(rec.digest)
 		// Two full histories must not keep displacing each other's records.
 		fits := known > 0 || len(merged.records) < maxRecords ||
 			slices.ContainsFunc(r.keys, func(s sealer) bool { return s.key.digest() == rec.digest })
 		if rec.count > known && fits {
-			merged = merged.with(rec)
+			merged = merged.withRecord(rec)
 		}
 	}
 	keys := r.Keys()
 	if merged.Removed(keys[0]) {
 		if len(peerKeys) == 0 || merged.Removed(peerKeys[0]) {
-			return r, own // no other key is known to work
+			return r, local // no other key is known to work
 		}
 		keys[0] = peerKeys[0]
 	}
 	for _, k := range peerKeys {
-		if own.Removed(k) {
+		if local.Removed(k) {
 			keys = append(keys, k) // it stays only if the peer has seen it reinstalled
 		}
 	}
 	next, err := New(slices.DeleteFunc(keys, merged.Removed)...)
 	switch {
 	case err != nil: // too many keys
-		return r, own
+		return r, local
 	case slices.Equal(next.Keys(), r.Keys()):
 		return r, merged
 	}

@@ -8,9 +8,9 @@ import (
 
 func letterKey(l byte) Key { return Key{string(bytes.Repeat([]byte{l}, 16))} }
 
-// member returns the ring and history after steps such as "+b!b-a" (install b, use b,
+// applySteps returns the ring and history after steps such as "+b!b-a" (install b, use b,
 // remove a), starting with the key a.
-func member(t testing.TB, steps string) (r *Ring, h History) {
+func applySteps(t testing.TB, steps string) (r *Ring, h History) {
 	r, err := New(letterKey('a'))
 	for i := 0; i < len(steps) && err == nil; i += 2 {
 		req := Request{map[byte]Op{'+': Install, '!': Use, '-': Remove}[steps[i]], letterKey(steps[i+1])}
@@ -24,7 +24,7 @@ func member(t testing.TB, steps string) (r *Ring, h History) {
 }
 
 func TestCatchUpAppliesMissedRemovals(t *testing.T) {
-	for _, c := range []struct{ own, peer, want string }{
+	for _, c := range []struct{ local, peer, want string }{
 		{"+b!b", "+b!b-a", "b"},
 		{"+b", "+b!b-a", "b"},
 		{"+b!b-a", "+b!b", "b"},
@@ -35,9 +35,9 @@ func TestCatchUpAppliesMissedRemovals(t *testing.T) {
 		{"+b!b-a+a", "+b!b-a+a-a", "b"},
 		{"+b!b-a", "+b-b", "b"},
 	} {
-		r, own := member(t, c.own)
-		peer, theirs := member(t, c.peer)
-		next, _ := r.CatchUp(own, peer.Keys(), theirs)
+		r, localHistory := applySteps(t, c.local)
+		peer, peerHistory := applySteps(t, c.peer)
+		next, _ := r.CatchUp(localHistory, peer.Keys(), peerHistory)
 		got := ""
 		for _, k := range next.Keys() {
 			got += k.secret[:1]
@@ -48,21 +48,21 @@ func TestCatchUpAppliesMissedRemovals(t *testing.T) {
 	}
 }
 
-func TestAFullHistoryForgetsTheOldestKey(t *testing.T) {
-	numbered := func(i int) Key { return Key{string(binary.BigEndian.AppendUint64(make([]byte, 8), uint64(i)))} }
+func TestFullHistoryDropsOldestKey(t *testing.T) {
+	nthKey := func(i int) Key { return Key{string(binary.BigEndian.AppendUint64(make([]byte, 8), uint64(i)))} }
 	var h History
 	for i := range maxRecords + 1 {
-		h = h.After(Request{Remove, numbered(i)})
+		h = h.After(Request{Remove, nthKey(i)})
 	}
 	b := AppendHistory(nil, h)
 	h, err := DecodeHistory(b)
-	if err != nil || len(b) > MaxHistory || h.Removed(numbered(0)) || !h.Removed(numbered(1)) || !h.Removed(numbered(maxRecords)) {
+	if err != nil || len(b) > MaxHistory || h.Removed(nthKey(0)) || !h.Removed(nthKey(1)) || !h.Removed(nthKey(maxRecords)) {
 		t.Errorf("%d records in %d bytes: %v", len(h.records), len(b), err)
 	}
 }
 
 func FuzzHistory(f *testing.F) {
-	_, h := member(f, "+b!b-a-c+c")
+	_, h := applySteps(f, "+b!b-a-c+c")
 	f.Add(AppendHistory(nil, h))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := DecodeHistory(b); err == nil {

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-func key(size int, fill byte) Key {
+func newTestKey(size int, fill byte) Key {
 	k, err := NewKey(bytes.Repeat([]byte{fill}, size))
 	if err != nil {
 		panic(err)
@@ -20,7 +20,7 @@ func key(size int, fill byte) Key {
 	return k
 }
 
-func ring(t testing.TB, keys ...Key) *Ring {
+func newTestRing(t testing.TB, keys ...Key) *Ring {
 	t.Helper()
 	r, err := New(keys...)
 	if err != nil {
@@ -30,45 +30,45 @@ func ring(t testing.TB, keys ...Key) *Ring {
 }
 
 var (
-	a, b, c = key(16, 1), key(24, 2), key(32, 3)
-	talk    = Context{Label: "dc1", Kind: Datagram}
+	a, b, c     = newTestKey(16, 1), newTestKey(24, 2), newTestKey(32, 3)
+	testContext = Context{Label: "dc1", Kind: Datagram}
 )
 
 // Keys of every size work.
-func TestThePrimaryEncryptsAndAllKeysDecrypt(t *testing.T) {
+func TestPrimaryEncryptsAndAllKeysDecrypt(t *testing.T) {
 	for i, primary := range []Key{a, b, c} {
 		n, plain := Nonce{byte(i)}, []byte("hello")
-		sealed := ring(t, primary).Seal([]byte("before"), talk, n, plain)
+		sealed := newTestRing(t, primary).Seal([]byte("before"), testContext, n, plain)
 		sealed = sealed[len("before"):]
 		if len(sealed) != len(plain)+Overhead {
 			t.Errorf("%d bytes became %d", len(plain), len(sealed))
 		}
-		got, nonce, err := ring(t, a, b, c).Open(talk, sealed)
+		got, nonce, err := newTestRing(t, a, b, c).Open(testContext, sealed)
 		if err != nil || string(got) != "hello" || nonce != n {
 			t.Errorf("%q, %v, %v", got, nonce, err)
 		}
-		without := slices.DeleteFunc([]Key{a, b, c}, func(k Key) bool { return k == primary })
-		if _, _, err := ring(t, without...).Open(talk, sealed); !errors.Is(err, ErrKey) {
+		otherKeys := slices.DeleteFunc([]Key{a, b, c}, func(k Key) bool { return k == primary })
+		if _, _, err := newTestRing(t, otherKeys...).Open(testContext, sealed); !errors.Is(err, ErrKey) {
 			t.Errorf("without the key: %v", err)
 		}
 	}
 }
 
 // The bit may be in the header, the nonce, the text or the tag.
-func TestOneChangedBitIsNoticed(t *testing.T) {
-	r := ring(t, a, b)
-	sealed := r.Seal(nil, talk, Nonce{7}, []byte("who is alive"))
+func TestFlippedBitIsDetected(t *testing.T) {
+	r := newTestRing(t, a, b)
+	sealed := r.Seal(nil, testContext, Nonce{7}, []byte("who is alive"))
 	for i := range sealed {
 		for bit := range 8 {
 			forged := slices.Clone(sealed)
 			forged[i] ^= 1 << bit
-			if _, _, err := r.Open(talk, forged); err == nil {
+			if _, _, err := r.Open(testContext, forged); err == nil {
 				t.Fatalf("bit %d of byte %d was changed, and nobody noticed", bit, i)
 			}
 		}
 	}
 	for n := range sealed {
-		if _, _, err := r.Open(talk, sealed[:n]); err == nil {
+		if _, _, err := r.Open(testContext, sealed[:n]); err == nil {
 			t.Fatalf("the first %d bytes alone were taken", n)
 		}
 	}
@@ -76,9 +76,9 @@ func TestOneChangedBitIsNoticed(t *testing.T) {
 
 // A message does not open in another cluster with the same key, as another
 // kind, or in another conversation.
-func TestAMessageOpensOnlyInItsContext(t *testing.T) {
-	r := ring(t, a)
-	sealed := r.Seal(nil, talk, Nonce{7}, []byte("x"))
+func TestMessageOpensOnlyInItsContext(t *testing.T) {
+	r := newTestRing(t, a)
+	sealed := r.Seal(nil, testContext, Nonce{7}, []byte("x"))
 	for name, other := range map[string]Context{
 		"another label":        {Label: "dc2", Kind: Datagram},
 		"no label":             {Kind: Datagram},
@@ -97,8 +97,8 @@ func TestAMessageOpensOnlyInItsContext(t *testing.T) {
 }
 
 // The caller decides by the error what to do about the message.
-func TestErrorSaysWhyAMessageDoesNotOpen(t *testing.T) {
-	r := ring(t, a)
+func TestOpenErrorIdentifiesCause(t *testing.T) {
+	r := newTestRing(t, a)
 	for in, want := range map[string]error{
 		"":                                ErrClear,
 		"\x01gossip":                      ErrClear,
@@ -107,32 +107,32 @@ func TestErrorSaysWhyAMessageDoesNotOpen(t *testing.T) {
 		"\x81q" + strings.Repeat("x", 40): ErrMalformed,
 		"\x81d" + strings.Repeat("x", 40): ErrKey,
 	} {
-		if _, _, err := r.Open(talk, []byte(in)); !errors.Is(err, want) {
+		if _, _, err := r.Open(testContext, []byte(in)); !errors.Is(err, want) {
 			t.Errorf("%q: %v, want %v", in, err, want)
 		}
 	}
 }
 
-// naive is a ring as a list of names and the name of the primary.
-type naive struct {
+// naiveRing is a ring as a list of names and the name of the primary.
+type naiveRing struct {
 	keys    map[Key]bool
 	primary Key
 }
 
-func (n *naive) do(q Request) error {
+func (n *naiveRing) do(req Request) error {
 	switch {
-	case q.Op == Install && !n.keys[q.Key] && len(n.keys) >= MaxKeys:
+	case req.Op == Install && !n.keys[req.Key] && len(n.keys) >= MaxKeys:
 		return ErrFull
-	case q.Op == Install:
-		n.keys[q.Key] = true
-	case q.Op == Use && !n.keys[q.Key]:
+	case req.Op == Install:
+		n.keys[req.Key] = true
+	case req.Op == Use && !n.keys[req.Key]:
 		return ErrUnknown
-	case q.Op == Use:
-		n.primary = q.Key
-	case q.Op == Remove && q.Key == n.primary:
+	case req.Op == Use:
+		n.primary = req.Key
+	case req.Op == Remove && req.Key == n.primary:
 		return ErrPrimary
-	case q.Op == Remove:
-		delete(n.keys, q.Key)
+	case req.Op == Remove:
+		delete(n.keys, req.Key)
 	}
 	return nil
 }
@@ -140,32 +140,32 @@ func (n *naive) do(q Request) error {
 // Random requests change the ring as they change a list of names.
 func TestRingMatchesANaiveModel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	r, n := ring(t, key(16, 0)), &naive{map[Key]bool{key(16, 0): true}, key(16, 0)}
+	r, n := newTestRing(t, newTestKey(16, 0)), &naiveRing{map[Key]bool{newTestKey(16, 0): true}, newTestKey(16, 0)}
 	for range 5000 {
-		q := Request{Op(rng.IntN(4)), key(16, byte(rng.IntN(12)))}
+		req := Request{Op(rng.IntN(4)), newTestKey(16, byte(rng.IntN(12)))}
 		before := r.Keys()
-		next, err := r.Do(q)
-		if want := n.do(q); !errors.Is(err, want) {
-			t.Fatalf("%v: %v, want %v", q.Op, err, want)
+		next, err := r.Do(req)
+		if want := n.do(req); !errors.Is(err, want) {
+			t.Fatalf("%v: %v, want %v", req.Op, err, want)
 		}
 		if !slices.Equal(before, r.Keys()) {
-			t.Fatalf("%v changed the ring in place", q.Op)
+			t.Fatalf("%v changed the ring in place", req.Op)
 		}
 		r = next
 		if r.Primary() != n.primary || len(r.Keys()) != len(n.keys) || r.Keys()[0] != n.primary {
-			t.Fatalf("after %v: %d keys, want %d", q.Op, len(r.Keys()), len(n.keys))
+			t.Fatalf("after %v: %d keys, want %d", req.Op, len(r.Keys()), len(n.keys))
 		}
 		for _, k := range r.Keys() {
 			if !n.keys[k] {
-				t.Fatalf("after %v: a key too many", q.Op)
+				t.Fatalf("after %v: a key too many", req.Op)
 			}
 		}
 	}
 }
 
 // No verb, no struct around it and no log handler shows a key.
-func TestAKeyDoesNotPrint(t *testing.T) {
-	k := key(16, 'S')
+func TestKeyIsNeverPrinted(t *testing.T) {
+	k := newTestKey(16, 'S')
 	var out bytes.Buffer
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%X", "%d"} {
 		fmt.Fprintf(&out, verb+" ", k)
@@ -190,7 +190,7 @@ func TestAKeyDoesNotPrint(t *testing.T) {
 
 // A replayed message is recognized while its nonce is remembered. The memory
 // is bounded.
-func TestAReplayIsRecognized(t *testing.T) {
+func TestReplayIsDetected(t *testing.T) {
 	var r Recent
 	nonce := func(i int) Nonce { return Nonce{byte(i), byte(i >> 8), byte(i >> 16)} }
 	for i := range 3 * recentSize {
@@ -208,13 +208,13 @@ func TestAReplayIsRecognized(t *testing.T) {
 
 // No input causes a panic, and only sealed messages open.
 func FuzzOpen(f *testing.F) {
-	r := ring(f, a, b, c)
+	r := newTestRing(f, a, b, c)
 	n := Nonce{9}
-	genuine := ring(f, c).Seal(nil, talk, n, []byte("genuine"))
+	genuine := newTestRing(f, c).Seal(nil, testContext, n, []byte("genuine"))
 	f.Add(genuine)
 	f.Add([]byte{version, byte(Datagram)})
 	f.Fuzz(func(t *testing.T, in []byte) {
-		if plain, _, err := r.Open(talk, in); err == nil && !bytes.Equal(in, genuine) {
+		if plain, _, err := r.Open(testContext, in); err == nil && !bytes.Equal(in, genuine) {
 			t.Fatalf("%x opened as %q", in, plain)
 		}
 	})
@@ -226,12 +226,12 @@ func FuzzRequest(f *testing.F) {
 	f.Add(AppendRequest(nil, Request{Op: List}))
 	f.Add(AppendRequest(nil, Request{Install, b}))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		q, err := DecodeRequest(in)
+		req, err := DecodeRequest(in)
 		if err != nil {
 			return
 		}
-		if again, err := DecodeRequest(AppendRequest(nil, q)); err != nil || again != q {
-			t.Fatalf("%v became %v, %v", q, again, err)
+		if again, err := DecodeRequest(AppendRequest(nil, req)); err != nil || again != req {
+			t.Fatalf("%v became %v, %v", req, again, err)
 		}
 	})
 }
@@ -240,13 +240,13 @@ func FuzzReply(f *testing.F) {
 	f.Add(AppendReply(nil, Reply{Keys: []Key{a, b, c}}))
 	f.Add(AppendReply(nil, Reply{Err: "no"}))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		p, err := DecodeReply(in)
+		reply, err := DecodeReply(in)
 		if err != nil {
 			return
 		}
-		out := AppendReply(nil, p)
-		if again, err := DecodeReply(out); err != nil || again.Err != p.Err || !slices.Equal(again.Keys, p.Keys) || len(out) > MaxControl {
-			t.Fatalf("%v became %v, %v", p, again, err)
+		out := AppendReply(nil, reply)
+		if again, err := DecodeReply(out); err != nil || again.Err != reply.Err || !slices.Equal(again.Keys, reply.Keys) || len(out) > MaxControl {
+			t.Fatalf("%v became %v, %v", reply, again, err)
 		}
 	})
 }

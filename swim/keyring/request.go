@@ -53,32 +53,32 @@ const (
 )
 
 // AppendRequest appends the encoded form of a request.
-func AppendRequest(dst []byte, q Request) []byte {
-	return wire.AppendString(append(dst, byte(q.Op)), q.Key.secret)
+func AppendRequest(dst []byte, req Request) []byte {
+	return wire.AppendString(append(dst, byte(req.Op)), req.Key.secret)
 }
 
 // DecodeRequest is the inverse of AppendRequest.
 func DecodeRequest(b []byte) (Request, error) {
 	r := wire.NewReader(b)
-	q := Request{Op: Op(r.Byte())}
+	req := Request{Op: Op(r.Byte())}
 	secret := r.Bytes(maxSecret)
-	if q.Op > Remove || q.Op == List && len(secret) > 0 {
-		r.Fail(fmt.Errorf("%w: %v with a key of %d bytes", wire.ErrValue, q.Op, len(secret)))
+	if req.Op > Remove || req.Op == List && len(secret) > 0 {
+		r.Fail(fmt.Errorf("%w: %v with a key of %d bytes", wire.ErrValue, req.Op, len(secret)))
 	}
-	if q.Op != List {
-		q.Key = decodeKey(r, secret)
+	if req.Op != List {
+		req.Key = decodeKey(r, secret)
 	}
 	if err := r.Close(); err != nil {
 		return Request{}, fmt.Errorf("keyring: decode request: %w", err)
 	}
-	return q, nil
+	return req, nil
 }
 
 // AppendReply appends the encoded form of a reply. It cuts a long error.
-func AppendReply(dst []byte, p Reply) []byte {
-	dst = wire.AppendString(dst, p.Err[:min(len(p.Err), maxErr)])
-	dst = wire.AppendUvarint(dst, uint64(len(p.Keys)))
-	for _, k := range p.Keys {
+func AppendReply(dst []byte, reply Reply) []byte {
+	dst = wire.AppendString(dst, reply.Err[:min(len(reply.Err), maxErr)])
+	dst = wire.AppendUvarint(dst, uint64(len(reply.Keys)))
+	for _, k := range reply.Keys {
 		dst = wire.AppendString(dst, k.secret)
 	}
 	return dst
@@ -87,18 +87,18 @@ func AppendReply(dst []byte, p Reply) []byte {
 // DecodeReply is the inverse of AppendReply.
 func DecodeReply(b []byte) (Reply, error) {
 	r := wire.NewReader(b)
-	p := Reply{Err: r.String(maxErr)}
+	reply := Reply{Err: r.String(maxErr)}
 	n := r.Count(1 + 16)
 	if n > MaxKeys {
 		r.Fail(fmt.Errorf("%w: %d keys, at most %d", wire.ErrTooLong, n, MaxKeys))
 	}
 	for i := 0; i < n && r.Err() == nil; i++ {
-		p.Keys = append(p.Keys, decodeKey(r, r.Bytes(maxSecret)))
+		reply.Keys = append(reply.Keys, decodeKey(r, r.Bytes(maxSecret)))
 	}
 	if err := r.Close(); err != nil {
 		return Reply{}, fmt.Errorf("keyring: decode reply: %w", err)
 	}
-	return p, nil
+	return reply, nil
 }
 
 func decodeKey(r *wire.Reader, secret []byte) Key {

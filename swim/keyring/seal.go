@@ -46,9 +46,9 @@ var (
 	ErrMalformed = errors.New("it is malformed")
 )
 
-// additional returns the bytes that are authenticated with a message but not
+// additionalData returns the bytes that are authenticated with a message but not
 // sent.
-func (c Context) additional() []byte {
+func (c Context) additionalData() []byte {
 	b := append(make([]byte, 0, 2+1+len(c.Label)+nonceSize), version, byte(c.Kind))
 	return append(wire.AppendString(b, c.Label), c.Previous[:]...)
 }
@@ -67,7 +67,7 @@ func IsSealed(b []byte) (kind Kind, sealed bool) {
 func (r *Ring) Seal(dst []byte, c Context, n Nonce, plain []byte) []byte {
 	dst = slices.Grow(dst, len(plain)+Overhead)
 	dst = append(append(dst, version, byte(c.Kind)), n[:]...)
-	return r.keys[0].aead.Seal(dst, n[:], plain, c.additional())
+	return r.keys[0].aead.Seal(dst, n[:], plain, c.additionalData())
 }
 
 // Open authenticates and decrypts a message with whichever key fits. The error
@@ -83,7 +83,7 @@ func (r *Ring) Open(c Context, b []byte) (plain []byte, n Nonce, err error) {
 		return nil, n, fmt.Errorf("%w: kind %q where %q is expected", ErrMalformed, kind, c.Kind)
 	}
 	copy(n[:], b[2:])
-	additional := c.additional()
+	additional := c.additionalData()
 	for _, k := range r.keys {
 		if plain, err := k.aead.Open(nil, n[:], b[headerSize:], additional); err == nil {
 			return plain, n, nil

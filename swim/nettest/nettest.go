@@ -47,19 +47,19 @@ func Test(t *testing.T, network func(t *testing.T) Network) {
 		name string
 		test func(t *testing.T, n Network)
 	}{
-		{"ADatagramArrivesWholeAndSaysFromWhom", datagrams},
-		{"WhatArrivedDoesNotChange", retained},
-		{"ADatagramToNobodyIsLost", nobody},
-		{"EachExchangeGetsItsReplyOnce", exchanges},
-		{"ARefusedExchangeEndsWithAnError", refused},
-		{"AnExchangeWithNobodyEndsWithAnError", unanswered},
+		{"ADatagramArrivesWholeAndSaysFromWhom", testDatagrams},
+		{"WhatArrivedDoesNotChange", testDataNotOverwritten},
+		{"ADatagramToNobodyIsLost", testDatagramToClosedEdge},
+		{"EachExchangeGetsItsReplyOnce", testExchanges},
+		{"ARefusedExchangeEndsWithAnError", testRejectedExchange},
+		{"AnExchangeWithNobodyEndsWithAnError", testExchangeWithClosedEdge},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.test(t, network(t)) })
 	}
 }
 
-// box is a handler that records what it receives.
-type box struct {
+// recorder is a handler that records what it receives.
+type recorder struct {
 	edge    Edge
 	packets []packet
 	replies map[swim.StreamID][]reply
@@ -76,8 +76,8 @@ type reply struct {
 	err  error
 }
 
-func open(t *testing.T, n Network) *box {
-	b := &box{replies: map[swim.StreamID][]reply{}}
+func newRecorder(t *testing.T, n Network) *recorder {
+	b := &recorder{replies: map[swim.StreamID][]reply{}}
 	b.edge = n.Open(t, Handler{
 		Packet: func(from netip.AddrPort, data []byte) { b.packets = append(b.packets, packet{from, data}) },
 		Stream: func(_ netip.AddrPort, data []byte) ([]byte, error) { return b.serve(data) },
@@ -97,8 +97,8 @@ func pattern(seed, n int) []byte {
 	return b
 }
 
-func datagrams(t *testing.T, n Network) {
-	a, b := open(t, n), open(t, n)
+func testDatagrams(t *testing.T, n Network) {
+	a, b := newRecorder(t, n), newRecorder(t, n)
 	for i, size := range []int{1, 100, swim.DefaultLAN().PacketSize} {
 		want := pattern(i, size)
 		a.edge.Do([]swim.Packet{{To: b.edge.Addr, Data: want}}, nil)
@@ -111,8 +111,8 @@ func datagrams(t *testing.T, n Network) {
 	}
 }
 
-func retained(t *testing.T, n Network) {
-	a, b := open(t, n), open(t, n)
+func testDataNotOverwritten(t *testing.T, n Network) {
+	a, b := newRecorder(t, n), newRecorder(t, n)
 	const count = 50
 	for i := range count {
 		a.edge.Do([]swim.Packet{{To: b.edge.Addr, Data: pattern(i, 100)}}, nil)
@@ -125,32 +125,32 @@ func retained(t *testing.T, n Network) {
 	}
 }
 
-func nobody(t *testing.T, n Network) {
-	a, b, gone := open(t, n), open(t, n), open(t, n)
-	gone.edge.Close()
+func testDatagramToClosedEdge(t *testing.T, n Network) {
+	a, b, closed := newRecorder(t, n), newRecorder(t, n), newRecorder(t, n)
+	closed.edge.Close()
 	for i := range 3 {
-		a.edge.Do([]swim.Packet{{To: gone.edge.Addr, Data: pattern(i, 10)}, {To: b.edge.Addr, Data: pattern(i, 10)}}, nil)
+		a.edge.Do([]swim.Packet{{To: closed.edge.Addr, Data: pattern(i, 10)}, {To: b.edge.Addr, Data: pattern(i, 10)}}, nil)
 		n.Until(t, "the other datagram arrives", func() bool { return len(b.packets) == i+1 })
 	}
-	if len(gone.packets) > 0 {
-		t.Errorf("an edge that is closed received %d datagrams", len(gone.packets))
+	if len(closed.packets) > 0 {
+		t.Errorf("an edge that is closed received %d datagrams", len(closed.packets))
 	}
 }
 
-func exchanges(t *testing.T, n Network) {
-	a, b := open(t, n), open(t, n)
+func testExchanges(t *testing.T, n Network) {
+	a, b := newRecorder(t, n), newRecorder(t, n)
 	b.serve = func(data []byte) ([]byte, error) { return append([]byte("re: "), data...), nil }
 	sizes := []int{1, 1000, 1 << 20}
 	for i := range 20 {
 		sizes = append(sizes, 100+i)
 	}
-	var asked []swim.Stream
+	var requests []swim.Stream
 	for i, size := range sizes {
-		asked = append(asked, swim.Stream{ID: swim.StreamID(100 + i), To: b.edge.Addr, Data: pattern(i, size)})
+		requests = append(requests, swim.Stream{ID: swim.StreamID(100 + i), To: b.edge.Addr, Data: pattern(i, size)})
 	}
-	a.edge.Do(nil, asked)
-	n.Until(t, "all replies arrive", func() bool { return len(a.replies) == len(asked) })
-	for _, s := range asked {
+	a.edge.Do(nil, requests)
+	n.Until(t, "all replies arrive", func() bool { return len(a.replies) == len(requests) })
+	for _, s := range requests {
 		r := a.replies[s.ID]
 		if len(r) != 1 || r[0].err != nil || !bytes.Equal(r[0].data, append([]byte("re: "), s.Data...)) {
 			t.Errorf("exchange %d of %d bytes: %d replies, error %v", s.ID, len(s.Data), len(r), r[0].err)
@@ -158,22 +158,22 @@ func exchanges(t *testing.T, n Network) {
 	}
 }
 
-func refused(t *testing.T, n Network) {
-	a, b := open(t, n), open(t, n)
+func testRejectedExchange(t *testing.T, n Network) {
+	a, b := newRecorder(t, n), newRecorder(t, n)
 	b.serve = func([]byte) ([]byte, error) { return nil, errors.New("no") }
 	a.edge.Do(nil, []swim.Stream{{ID: 1, To: b.edge.Addr, Data: []byte("x")}})
-	a.ends(t, n, 1)
+	a.waitForFailure(t, n, 1)
 }
 
-func unanswered(t *testing.T, n Network) {
-	a, gone := open(t, n), open(t, n)
-	gone.edge.Close()
-	a.edge.Do(nil, []swim.Stream{{ID: 1, To: gone.edge.Addr, Data: []byte("x")}})
-	a.ends(t, n, 1)
+func testExchangeWithClosedEdge(t *testing.T, n Network) {
+	a, closed := newRecorder(t, n), newRecorder(t, n)
+	closed.edge.Close()
+	a.edge.Do(nil, []swim.Stream{{ID: 1, To: closed.edge.Addr, Data: []byte("x")}})
+	a.waitForFailure(t, n, 1)
 }
 
-// ends waits until an exchange has failed exactly once.
-func (b *box) ends(t *testing.T, n Network, id swim.StreamID) {
+// waitForFailure waits until an exchange has failed exactly once.
+func (b *recorder) waitForFailure(t *testing.T, n Network, id swim.StreamID) {
 	t.Helper()
 	n.Until(t, "the exchange ends", func() bool { return len(b.replies) > 0 })
 	if r := b.replies[id]; len(r) != 1 || r[0].err == nil {

@@ -30,18 +30,18 @@ type issuer struct {
 	mu      sync.Mutex
 	keys    keySet // of the last fetch that succeeded
 	fetched time.Time
-	last    *attempt // nil before the first
+	last    *fetchAttempt // nil before the first
 }
 
-// An attempt is one fetch.
-type attempt struct {
-	begun time.Time
-	done  chan struct{}
-	slow  <-chan struct{} // closed when it is done, or after refreshWait
-	err   error           // valid once it is done
+// An fetchAttempt is one fetch.
+type fetchAttempt struct {
+	started    time.Time
+	done       chan struct{}
+	doneOrSlow <-chan struct{} // closed when it is done, or after refreshWait
+	err        error           // valid once it is done
 }
 
-func (a *attempt) finished() bool {
+func (a *fetchAttempt) finished() bool {
 	select {
 	case <-a.done:
 		return true
@@ -64,7 +64,7 @@ func (s *issuer) verify(ctx context.Context, t signedToken, now time.Time) error
 	a := s.refresh(ctx, now, gap)
 	var wait <-chan struct{} = a.done
 	if known {
-		wait = a.slow
+		wait = a.doneOrSlow
 	}
 	select {
 	case <-wait:
@@ -92,15 +92,15 @@ func (s *issuer) cached(now time.Time) (keySet, time.Duration) {
 }
 
 // refresh starts a fetch, unless one is running or has begun within gap. It returns the latest.
-func (s *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration) *attempt {
+func (s *issuer) refresh(ctx context.Context, now time.Time, gap time.Duration) *fetchAttempt {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a := s.last; a != nil && (!a.finished() || now.Sub(a.begun) < gap) {
+	if a := s.last; a != nil && (!a.finished() || now.Sub(a.started) < gap) {
 		return a
 	}
 	ctx = context.WithoutCancel(ctx) // other logins wait for it too
-	slow, cancel := context.WithTimeout(ctx, refreshWait)
-	a := &attempt{begun: now, done: make(chan struct{}), slow: slow.Done()}
+	waitCtx, cancel := context.WithTimeout(ctx, refreshWait)
+	a := &fetchAttempt{started: now, done: make(chan struct{}), doneOrSlow: waitCtx.Done()}
 	s.last = a
 	go func() {
 		defer cancel()

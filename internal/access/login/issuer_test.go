@@ -23,7 +23,7 @@ type fakeIssuer struct {
 	method   Method
 }
 
-const discovery = "/.well-known/openid-configuration"
+const discoveryPath = "/.well-known/openid-configuration"
 
 func (f *fakeIssuer) RoundTrip(r *http.Request) (*http.Response, error) {
 	if f.requests++; f.hangs {
@@ -42,8 +42,8 @@ func keyOf(kid string) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(bytes.Repeat([]byte(kid), 32))
 }
 
-func jwkOf(kid, more string) string {
-	return fmt.Sprintf(`{"kty":"OKP","crv":"Ed25519","kid":%q,"x":%q%s}`, kid, pack(keyOf(kid)[32:]), more)
+func jwkOf(kid, extra string) string {
+	return fmt.Sprintf(`{"kty":"OKP","crv":"Ed25519","kid":%q,"x":%q%s}`, kid, encodeBase64(keyOf(kid)[32:]), extra)
 }
 
 func (f *fakeIssuer) publish(keys ...string) {
@@ -51,13 +51,13 @@ func (f *fakeIssuer) publish(keys ...string) {
 }
 
 func (f *fakeIssuer) login(kid string) error {
-	bearer := signHeader(keyOf(kid), `{"alg":"EdDSA","kid":"`+kid+`"}`, `{"exp":4102444800,"iss":"https://issuer.test"}`)
+	bearer := signWithHeader(keyOf(kid), `{"alg":"EdDSA","kid":"`+kid+`"}`, `{"exp":4102444800,"iss":"https://issuer.test"}`)
 	_, err := f.method.Verify(f.t.Context(), bearer, time.Now())
 	return err
 }
 
-// after lets virtual time pass, and checks whether a JWT of a key logs in.
-func (f *fakeIssuer) after(d time.Duration, kid string, want bool) {
+// checkLoginAfter lets virtual time pass, and checks whether a JWT of a key logs in.
+func (f *fakeIssuer) checkLoginAfter(d time.Duration, kid string, want bool) {
 	f.t.Helper()
 	<-time.After(d)
 	if err := f.login(kid); (err == nil) != want {
@@ -72,108 +72,108 @@ const (
 
 func withIssuer(t *testing.T, config string, test func(*fakeIssuer)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fakeIssuer{t: t, method: method(t, "jwt", "%s", config)}
+		f := &fakeIssuer{t: t, method: newMethod(t, "jwt", "%s", config)}
 		f.method.(*jwt).issuer.client.Transport = f
-		f.bodies.Store(discovery, `{"issuer": "https://issuer.test", "jwks_uri": "https://issuer.test/keys"}`)
+		f.bodies.Store(discoveryPath, `{"issuer": "https://issuer.test", "jwks_uri": "https://issuer.test/keys"}`)
 		f.publish(jwkOf("1", ""))
 		test(f)
 		<-time.After(2 * fetchTimeout)
 	})
 }
 
-func TestKeysOutlastAnOutageForAnHour(t *testing.T) {
+func TestCachedKeysSurviveOneHourOutage(t *testing.T) {
 	for _, broken := range []string{"", "<html>", `{"error": "x"}`, `{"keys": null}`} {
 		withIssuer(t, byURL, func(f *fakeIssuer) {
-			f.after(0, "1", true)
+			f.checkLoginAfter(0, "1", true)
 			if f.bodies.Store("/keys", broken); broken == "" {
 				f.bodies.Clear()
 			}
-			f.after(time.Hour-time.Second, "1", true)
-			f.after(time.Second, "1", false)
-			if err := f.login("1"); errors.Is(err, ErrRefused) || strings.Contains(fmt.Sprint(err), "SECRET") {
+			f.checkLoginAfter(time.Hour-time.Second, "1", true)
+			f.checkLoginAfter(time.Second, "1", false)
+			if err := f.login("1"); errors.Is(err, ErrInvalidToken) || strings.Contains(fmt.Sprint(err), "SECRET") {
 				f.t.Error(err)
 			}
 			f.publish(jwkOf("1", ""))
-			f.after(time.Second, "1", true)
+			f.checkLoginAfter(time.Second, "1", true)
 		})
 	}
 }
 
-func TestADiscoveryDocumentOutlastsAnOutageForAnHour(t *testing.T) {
+func TestCachedDiscoveryDocumentSurvivesOneHourOutage(t *testing.T) {
 	withIssuer(t, byDiscovery, func(f *fakeIssuer) {
-		f.after(0, "1", true)
-		f.bodies.Delete(discovery)
+		f.checkLoginAfter(0, "1", true)
+		f.bodies.Delete(discoveryPath)
 		f.publish(jwkOf("2", ""))
-		f.after(time.Hour-time.Second, "2", true)
+		f.checkLoginAfter(time.Hour-time.Second, "2", true)
 		f.publish(jwkOf("3", ""))
-		f.after(time.Second, "3", false)
+		f.checkLoginAfter(time.Second, "3", false)
 	})
 }
 
-func TestDiscoveryKeepsTheIssuerAndTLS(t *testing.T) {
+func TestDiscoveryRejectsOtherIssuerAndPlainHTTP(t *testing.T) {
 	for _, doc := range []string{`{"jwks_uri": "http://issuer.test/keys"}`, `{"issuer": "https://other.test", "jwks_uri": "https://issuer.test/keys"}`} {
 		withIssuer(t, byDiscovery, func(f *fakeIssuer) {
-			f.bodies.Store(discovery, doc)
-			f.after(0, "1", false)
+			f.bodies.Store(discoveryPath, doc)
+			f.checkLoginAfter(0, "1", false)
 		})
 	}
 }
 
-func TestAWithdrawnKeyStopsWorkingWithinTenSeconds(t *testing.T) {
-	for _, rest := range []string{"", jwkOf("2", "")} {
+func TestWithdrawnKeyStopsWorkingWithinTenSeconds(t *testing.T) {
+	for _, remaining := range []string{"", jwkOf("2", "")} {
 		withIssuer(t, byURL, func(f *fakeIssuer) {
-			f.after(0, "1", true)
-			f.publish(rest)
-			f.after(10*time.Second, "1", false)
+			f.checkLoginAfter(0, "1", true)
+			f.publish(remaining)
+			f.checkLoginAfter(10*time.Second, "1", false)
 		})
 	}
 }
 
-func TestAnUnknownKeyIsFetchedOnceASecond(t *testing.T) {
+func TestUnknownKeyTriggersAtMostOneFetchPerSecond(t *testing.T) {
 	withIssuer(t, byURL, func(f *fakeIssuer) {
-		f.after(0, "1", true)
+		f.checkLoginAfter(0, "1", true)
 		f.publish(jwkOf("1", ""), jwkOf("2", ""))
-		f.after(time.Second, "2", true)
-		var all sync.WaitGroup
+		f.checkLoginAfter(time.Second, "2", true)
+		var wg sync.WaitGroup
 		for i := range 50 {
-			all.Go(func() { f.after(time.Duration(i)*50*time.Millisecond, "3", false) })
+			wg.Go(func() { f.checkLoginAfter(time.Duration(i)*50*time.Millisecond, "3", false) })
 		}
-		if all.Wait(); f.requests != 4 {
+		if wg.Wait(); f.requests != 4 {
 			f.t.Errorf("%d requests in 3.5 seconds", f.requests)
 		}
 	})
 }
 
-func TestAHangingIssuerDelaysAKnownKeyForThreeSeconds(t *testing.T) {
+func TestHangingIssuerDelaysKnownKeyForThreeSeconds(t *testing.T) {
 	withIssuer(t, byURL, func(f *fakeIssuer) {
-		f.after(0, "1", true)
+		f.checkLoginAfter(0, "1", true)
 		f.hangs = true
-		begun := <-time.After(time.Minute)
-		f.after(0, "1", true)
-		if f.after(0, "1", true); time.Since(begun) != 3*time.Second {
-			f.t.Errorf("two logins took %v", time.Since(begun))
+		start := <-time.After(time.Minute)
+		f.checkLoginAfter(0, "1", true)
+		if f.checkLoginAfter(0, "1", true); time.Since(start) != 3*time.Second {
+			f.t.Errorf("two logins took %v", time.Since(start))
 		}
 	})
 }
 
 // Reference: RFC 7517, sections 4 and 5.
-func TestAJWKLimitsItsUse(t *testing.T) {
-	for more, want := range map[string]bool{
+func TestJWKUsageRestrictionsAreEnforced(t *testing.T) {
+	for extra, want := range map[string]bool{
 		`,"use":"sig","key_ops":["verify"],"alg":"EdDSA","other":1`: true,
 		`,"use":"enc"`: false, `,"use":"other"`: false, `,"key_ops":["sign"]`: false, `,"key_ops":[]`: false, `,"key_ops":"verify"`: false,
 		`,"alg":"ES256"`: false, `,"kid":"2"`: false, `,"kty":"EC"`: false, `,"d":"AA"`: false,
 	} {
 		withIssuer(t, byURL, func(f *fakeIssuer) {
-			f.publish(`7`, `null`, `{"kty":"RSA","n":5,"e":"AQAB"}`, `{"kty":"oct","k":"AA"}`, `{"kty":"EC","crv":"P-256"}`, jwkOf("1", more), jwkOf("2", ""))
+			f.publish(`7`, `null`, `{"kty":"RSA","n":5,"e":"AQAB"}`, `{"kty":"oct","k":"AA"}`, `{"kty":"EC","crv":"P-256"}`, jwkOf("1", extra), jwkOf("2", ""))
 			if err := f.login("1"); (err == nil) != want {
-				f.t.Errorf("%s: %v", more, err)
+				f.t.Errorf("%s: %v", extra, err)
 			}
-			f.after(0, "2", true)
+			f.checkLoginAfter(0, "2", true)
 		})
 	}
 }
 
-func TestAnAnnotationNamesAServiceAccount(t *testing.T) {
+func TestAnnotationOverridesServiceAccountName(t *testing.T) {
 	for status, want := range map[int]string{200: "billing", 403: "web", 404: "", 500: ""} {
 		cluster := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/api/v1/namespaces/shop/serviceaccounts/web" {
@@ -183,7 +183,7 @@ func TestAnAnnotationNamesAServiceAccount(t *testing.T) {
 			}
 			fmt.Fprint(w, `{"status": {"authenticated": true, "user": {"username": "system:serviceaccount:shop:web"}}}`)
 		}))
-		c, err := method(t, "kubernetes", `{"Host": %q, "ServiceAccountJWT": "reviewer"}`, cluster.URL).Verify(t.Context(), "pod", now)
+		c, err := newMethod(t, "kubernetes", `{"Host": %q, "ServiceAccountJWT": "reviewer"}`, cluster.URL).Verify(t.Context(), "pod", now)
 		if cluster.Close(); c.Values["serviceaccount.name"] != want || (err != nil) != (want == "") {
 			t.Errorf("status %d: %v, %v", status, c, err)
 		}

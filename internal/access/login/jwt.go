@@ -60,7 +60,7 @@ func (j *jwt) prepare(n network.Network) error {
 	return err
 }
 
-func (j *jwt) mistake() error {
+func (j *jwt) validate() error {
 	if max(j.ClockSkewLeeway, j.ExpirationLeeway, j.NotBeforeLeeway) > maxLeeway {
 		return errors.New(`Config: a leeway is at most 24h; write it with a unit, such as "30s"`)
 	}
@@ -70,14 +70,14 @@ func (j *jwt) mistake() error {
 		}
 	}
 	for i, k := range j.keys {
-		if !slices.ContainsFunc(algorithms, k.fits) {
+		if !slices.ContainsFunc(algorithms, k.supports) {
 			return fmt.Errorf("Config.JWTValidationPubKeys: number %d is not RSA of %d to %d bits, P-256, P-384, P-521 or Ed25519", i+1, minRSABits, maxRSABits)
 		}
 	}
 	if j.issuer != nil {
 		return checkURL("JWKSURL or OIDCDiscoveryURL", j.JWKSURL+j.OIDCDiscoveryURL)
 	}
-	if !slices.ContainsFunc(j.keys, func(k key) bool { return slices.ContainsFunc(j.JWTSupportedAlgs, k.fits) }) {
+	if !slices.ContainsFunc(j.keys, func(k key) bool { return slices.ContainsFunc(j.JWTSupportedAlgs, k.supports) }) {
 		return errors.New("Config: none of JWTValidationPubKeys works with any of JWTSupportedAlgs")
 	}
 	return nil
@@ -99,7 +99,7 @@ func (j *jwt) Verify(ctx context.Context, bearer string, now time.Time) (Claims,
 	switch {
 	case err != nil:
 	case !slices.Contains(j.JWTSupportedAlgs, t.alg):
-		err = refused(fmt.Sprintf("the algorithm %.20q is not allowed", t.alg))
+		err = invalidToken(fmt.Sprintf("the algorithm %.20q is not allowed", t.alg))
 	case j.issuer != nil:
 		err = j.issuer.verify(ctx, t, now)
 	case !j.keys.signed(t):
@@ -110,45 +110,45 @@ func (j *jwt) Verify(ctx context.Context, bearer string, now time.Time) (Claims,
 	}
 	claims := parseObject(t.payload)
 	if claims == nil {
-		return Claims{}, refused("its claims are not a JSON object with unique names")
+		return Claims{}, invalidToken("its claims are not a JSON object with unique names")
 	}
 	if err := cmp.Or(checkTypes(claims, "claim", claimTypes), j.check(claims, float64(now.UnixMilli())/1000)); err != nil {
 		return Claims{}, err
 	}
-	return j.mapped(claims)
+	return j.mapClaims(claims)
 }
 
 // check verifies the times, the issuer and the audience of the token.
 func (j *jwt) check(claims object, now float64) error {
-	notBefore, _ := date(claims["nbf"])
-	issued, _ := date(claims["iat"])
-	begins := max(notBefore, issued)
-	ends, ok := date(claims["exp"])
+	notBefore, _ := numericDate(claims["nbf"])
+	issued, _ := numericDate(claims["iat"])
+	validFrom := max(notBefore, issued)
+	validUntil, ok := numericDate(claims["exp"])
 	if !ok {
-		ends = begins // it is valid only for the leeway
+		validUntil = validFrom // it is valid only for the leeway
 	}
 	skew := cmp.Or(j.ClockSkewLeeway, defaultSkew).seconds()
-	audiences, _ := texts(claims["aud"])
+	audiences, _ := toStrings(claims["aud"])
 	switch {
-	case now >= ends+skew+j.ExpirationLeeway.seconds():
-		return refused("it has expired, or does not say when it does")
-	case now < begins-skew-j.NotBeforeLeeway.seconds():
-		return refused("its time has not come yet")
+	case now >= validUntil+skew+j.ExpirationLeeway.seconds():
+		return invalidToken("it has expired, or does not say when it does")
+	case now < validFrom-skew-j.NotBeforeLeeway.seconds():
+		return invalidToken("its time has not come yet")
 	case j.BoundIssuer != "" && claims["iss"] != j.BoundIssuer:
-		return refused("its issuer is not the BoundIssuer")
+		return invalidToken("its issuer is not the BoundIssuer")
 	case (claims["aud"] != nil || len(j.BoundAudiences) > 0) && !slices.ContainsFunc(audiences, func(a string) bool { return slices.Contains(j.BoundAudiences, a) }):
-		return refused("its audience is none of the BoundAudiences")
+		return invalidToken("its audience is none of the BoundAudiences")
 	}
 	return nil
 }
 
-// mapped returns the claims under their names in binding rules. A claim that is missing
+// mapClaims returns the claims under their names in binding rules. A claim that is missing
 // or null is left out. One of the wrong type is an error, or it would pass a selector with !=.
-func (j *jwt) mapped(claims object) (Claims, error) {
+func (j *jwt) mapClaims(claims object) (Claims, error) {
 	c := Claims{map[string]string{}, map[string][]string{}}
 	for _, from := range slices.Sorted(maps.Keys(j.ClaimMappings)) {
-		v, found := claim(claims, from)
-		value, ok := scalar(v)
+		v, found := lookupClaim(claims, from)
+		value, ok := scalarString(v)
 		if !found || !ok && v != nil {
 			return Claims{}, wrongType("claim", from)
 		}
@@ -157,8 +157,8 @@ func (j *jwt) mapped(claims object) (Claims, error) {
 		}
 	}
 	for _, from := range slices.Sorted(maps.Keys(j.ListClaimMappings)) {
-		v, found := claim(claims, from)
-		list, ok := texts(v)
+		v, found := lookupClaim(claims, from)
+		list, ok := toStrings(v)
 		if !found || !ok && v != nil {
 			return Claims{}, wrongType("claim", from)
 		}
@@ -169,21 +169,21 @@ func (j *jwt) mapped(claims object) (Claims, error) {
 	return c, nil
 }
 
-// claim returns the claim with a name, or at a JSON pointer (RFC 6901) such as
+// lookupClaim returns the claim with a name, or at a JSON pointer (RFC 6901) such as
 // /kubernetes.io/namespace, or nil. It returns false if the pointer leads through a
 // value that cannot have the next member.
-func claim(claims object, name string) (any, bool) {
+func lookupClaim(claims object, name string) (any, bool) {
 	if !strings.HasPrefix(name, "/") {
 		return claims[name], true
 	}
 	var v any = claims
-	for step := range strings.SplitSeq(name[1:], "/") {
+	for segment := range strings.SplitSeq(name[1:], "/") {
 		switch parent := v.(type) {
 		case nil:
 		case object:
-			v = parent[strings.NewReplacer("~1", "/", "~0", "~").Replace(step)]
+			v = parent[strings.NewReplacer("~1", "/", "~0", "~").Replace(segment)]
 		case []any:
-			i, err := strconv.ParseUint(step, 10, 31)
+			i, err := strconv.ParseUint(segment, 10, 31)
 			if err != nil || int(i) >= len(parent) {
 				return nil, err == nil
 			}
@@ -195,8 +195,8 @@ func claim(claims object, name string) (any, bool) {
 	return v, true
 }
 
-// scalar returns a string, number or boolean as text.
-func scalar(v any) (string, bool) {
+// scalarString returns a string, number or boolean as text.
+func scalarString(v any) (string, bool) {
 	switch v.(type) {
 	case string, bool, json.Number:
 		return fmt.Sprint(v), true
@@ -204,14 +204,14 @@ func scalar(v any) (string, bool) {
 	return "", false
 }
 
-// texts returns a scalar, or a list of scalars, as text. Like Consul, it drops empty strings.
-func texts(v any) (all []string, ok bool) {
+// toStrings returns a scalar, or a list of scalars, as text. Like Consul, it drops empty strings.
+func toStrings(v any) (all []string, ok bool) {
 	list, ok := v.([]any)
 	if !ok {
 		list = []any{v}
 	}
 	for _, item := range list {
-		text, ok := scalar(item)
+		text, ok := scalarString(item)
 		if !ok {
 			return nil, false
 		}

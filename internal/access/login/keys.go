@@ -22,7 +22,7 @@ const (
 	maxRSABits = 16384 // bounds the work for one login
 )
 
-var errSignature = refused("none of the keys has signed it")
+var errSignature = invalidToken("none of the keys has signed it")
 
 // key is a public key, with the ID and the algorithm to which its JWK limits it, if any.
 type key struct {
@@ -35,12 +35,12 @@ type keySet []key
 // signed reports whether one of the keys has signed t, whose alg is one of algorithms.
 func (s keySet) signed(t signedToken) bool {
 	return slices.ContainsFunc(s, func(k key) bool {
-		return (k.kid == "" || t.kid == "" || k.kid == t.kid) && k.fits(t.alg) && k.verifies(t)
+		return (k.kid == "" || t.kid == "" || k.kid == t.kid) && k.supports(t.alg) && k.verifies(t)
 	})
 }
 
-// fits reports whether the key may be used with one of the algorithms.
-func (k key) fits(alg string) bool {
+// supports reports whether the key may be used with one of the algorithms.
+func (k key) supports(alg string) bool {
 	if k.alg != "" && k.alg != alg {
 		return false
 	}
@@ -71,12 +71,12 @@ func (k key) verifies(t signedToken) bool {
 		return rsa.VerifyPKCS1v15(public, hash, h.Sum(nil), t.signature) == nil
 	case *ecdsa.PublicKey:
 		n := coordinateSize(public.Curve)
-		return len(t.signature) == 2*n && ecdsa.Verify(public, h.Sum(nil), number(t.signature[:n]), number(t.signature[n:]))
+		return len(t.signature) == 2*n && ecdsa.Verify(public, h.Sum(nil), bigInt(t.signature[:n]), bigInt(t.signature[n:]))
 	}
 	return false
 }
 
-func number(b []byte) *big.Int { return new(big.Int).SetBytes(b) }
+func bigInt(b []byte) *big.Int { return new(big.Int).SetBytes(b) }
 
 func coordinateSize(c elliptic.Curve) int { return (c.Params().BitSize + 7) / 8 }
 
@@ -113,7 +113,7 @@ func parseJWKs(list []any) (keys keySet) {
 			k := key{public: publicKey(jwk)}
 			k.kid, _ = jwk["kid"].(string)
 			k.alg, _ = jwk["alg"].(string)
-			if slices.ContainsFunc(algorithms, k.fits) {
+			if slices.ContainsFunc(algorithms, k.supports) {
 				keys = append(keys, k)
 			}
 		}
@@ -125,13 +125,13 @@ func parseJWKs(list []any) (keys keySet) {
 func publicKey(jwk object) crypto.PublicKey {
 	field := func(name string) []byte {
 		text, _ := jwk[name].(string)
-		return unpack(strings.TrimRight(text, "=")) // some issuers pad
+		return decodeBase64(strings.TrimRight(text, "=")) // some issuers pad
 	}
 	crv, _ := jwk["crv"].(string)
 	curve := map[string]elliptic.Curve{"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521()}[crv]
-	switch kty, e := jwk["kty"], number(field("e")); {
+	switch kty, e := jwk["kty"], bigInt(field("e")); {
 	case kty == "RSA" && e.BitLen() >= 2 && e.BitLen() <= 31:
-		return &rsa.PublicKey{N: number(field("n")), E: int(e.Int64())}
+		return &rsa.PublicKey{N: bigInt(field("n")), E: int(e.Int64())}
 	case kty == "OKP" && crv == "Ed25519":
 		return ed25519.PublicKey(field("x"))
 	case kty == "EC" && curve != nil && len(field("x")) == coordinateSize(curve):

@@ -32,7 +32,7 @@ func (k *kubernetes) prepare(n network.Network) (err error) {
 	return err
 }
 
-func (k *kubernetes) mistake() error { return checkURL("Host", k.Host) }
+func (k *kubernetes) validate() error { return checkURL("Host", k.Host) }
 
 func (k *kubernetes) Example() Claims { return serviceAccount("x", "x", "x") }
 
@@ -42,7 +42,7 @@ func serviceAccount(namespace, name, uid string) Claims {
 
 func (k *kubernetes) Verify(ctx context.Context, bearer string, _ time.Time) (Claims, error) {
 	if bearer == "" {
-		return Claims{}, refused("it is empty")
+		return Claims{}, invalidToken("it is empty")
 	}
 	body, _ := json.Marshal(map[string]any{"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": map[string]string{"token": bearer}})
 	var review struct {
@@ -58,7 +58,7 @@ func (k *kubernetes) Verify(ctx context.Context, bearer string, _ time.Time) (Cl
 	account, isAccount := strings.CutPrefix(review.Status.User.Username, "system:serviceaccount:")
 	namespace, name, _ := strings.Cut(account, ":")
 	if !review.Status.Authenticated || review.Status.Error != "" || !isAccount || namespace == "" || name == "" || strings.Contains(name, ":") {
-		return Claims{}, refused("Kubernetes knows no service account with it")
+		return Claims{}, invalidToken("Kubernetes knows no service account with it")
 	}
 	name, err := k.serviceName(ctx, namespace, name)
 	if err != nil {
@@ -86,12 +86,12 @@ func (k *kubernetes) serviceName(ctx context.Context, namespace, name string) (s
 	return name, nil
 }
 
-func (k *kubernetes) call(ctx context.Context, method, path string, body []byte, answer any) error {
+func (k *kubernetes) call(ctx context.Context, method, path string, body []byte, result any) error {
 	req, err := newRequest(ctx, method, strings.TrimSuffix(k.Host, "/")+path, body)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(k.ServiceAccountJWT))
-	return fetch(k.client, req, answer)
+	return fetch(k.client, req, result)
 }

@@ -27,22 +27,22 @@ type Claims struct {
 
 // A Method checks bearer tokens. It may be used from many goroutines.
 type Method interface {
-	// Verify returns what a valid token says. The error for another one is an ErrRefused.
+	// Verify returns what a valid token says. The error for another one is an ErrInvalidToken.
 	Verify(ctx context.Context, bearer string, now time.Time) (Claims, error)
 	// Example returns claims that have all names which Verify can return.
 	Example() Claims
 }
 
-// ErrRefused says that a bearer token proves nothing.
-var ErrRefused = errors.New("the bearer token is not valid")
+// ErrInvalidToken says that a bearer token proves nothing.
+var ErrInvalidToken = errors.New("the bearer token is not valid")
 
-func refused(why string) error { return fmt.Errorf("%w: %s", ErrRefused, why) }
+func invalidToken(reason string) error { return fmt.Errorf("%w: %s", ErrInvalidToken, reason) }
 
-// configured is a Method whose fields are those of a Config.
-type configured interface {
+// configurableMethod is a Method whose fields are those of a Config.
+type configurableMethod interface {
 	Method
 	prepare(network.Network) error
-	mistake() error // what Check rejects although New accepts it
+	validate() error // what Check rejects although New accepts it
 }
 
 // New returns the method of a configuration. It makes no request itself; the method
@@ -58,10 +58,10 @@ func Check(kind string, config []byte) error {
 	if err != nil {
 		return err
 	}
-	return m.mistake()
+	return m.validate()
 }
 
-func parse(n network.Network, kind string, config []byte) (m configured, err error) {
+func parse(n network.Network, kind string, config []byte) (m configurableMethod, err error) {
 	switch kind {
 	case "jwt":
 		m = new(jwt)
@@ -80,9 +80,9 @@ func parse(n network.Network, kind string, config []byte) (m configured, err err
 
 // The bounds of a request to an issuer.
 const (
-	fetchTimeout = 10 * time.Second
-	maxFetched   = 1 << 20 // bytes
-	maxRedirects = 10
+	fetchTimeout    = 10 * time.Second
+	maxResponseSize = 1 << 20 // bytes
+	maxRedirects    = 10
 )
 
 // newClient returns a client that trusts the CAs in a PEM text, or with "" those of the system.
@@ -141,12 +141,12 @@ type statusError int
 func (e statusError) Error() string { return fmt.Sprintf("status %d", int(e)) }
 
 // fetch makes a request and decodes its response.
-func fetch(c *http.Client, req *http.Request, answer any) error {
+func fetch(c *http.Client, req *http.Request, result any) error {
 	resp, err := c.Do(req)
 	if err == nil {
 		defer resp.Body.Close()
 		if err = statusError(resp.StatusCode); resp.StatusCode/100 == 2 {
-			err = json.NewDecoder(io.LimitReader(resp.Body, maxFetched)).Decode(answer)
+			err = json.NewDecoder(io.LimitReader(resp.Body, maxResponseSize)).Decode(result)
 		}
 	}
 	if err != nil {

@@ -17,57 +17,57 @@ import (
 	"time"
 )
 
-func signHeader(key ed25519.PrivateKey, header, claims string) string {
-	input := pack([]byte(header)) + "." + pack([]byte(claims))
-	return input + "." + pack(ed25519.Sign(key, []byte(input)))
+func signWithHeader(key ed25519.PrivateKey, header, claims string) string {
+	input := encodeBase64([]byte(header)) + "." + encodeBase64([]byte(claims))
+	return input + "." + encodeBase64(ed25519.Sign(key, []byte(input)))
 }
 
 // configOf returns a Config with one fixed key and more members.
-func configOf(key crypto.PublicKey, more string) string {
+func configOf(key crypto.PublicKey, extra string) string {
 	der, _ := x509.MarshalPKIXPublicKey(key)
-	return fmt.Sprintf(`{"JWTValidationPubKeys": [%q]%s}`, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), more)
+	return fmt.Sprintf(`{"JWTValidationPubKeys": [%q]%s}`, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), extra)
 }
 
-func wantRefused(t *testing.T, m Method, bearer, what string) {
+func wantInvalid(t *testing.T, m Method, bearer, description string) {
 	t.Helper()
-	if c, err := m.Verify(t.Context(), bearer, now); !errors.Is(err, ErrRefused) {
-		t.Errorf("%s: got %v, %v", what, c, err)
+	if c, err := m.Verify(t.Context(), bearer, now); !errors.Is(err, ErrInvalidToken) {
+		t.Errorf("%s: got %v, %v", description, c, err)
 	}
 }
 
 // Reference: RFC 7515, sections 4 and 5.2.
-func TestAMalformedJWSIsRejected(t *testing.T) {
+func TestMalformedJWSIsRejected(t *testing.T) {
 	m := withFixedKey(t)
 	for _, header := range []string{
 		`{"ALG":"EdDSA"}`, `{"alg":"none","alg":"EdDSA"}`, `{"alg":["EdDSA"]}`, `{"alg":"EdDSA"}{}`, `null`, `[]`,
 		`{"alg":"EdDSA","crit":[]}`, `{"alg":"EdDSA","crit":null}`, `{"alg":"EdDSA","crit":["b64"],"b64":false}`,
 		`{"alg":"EdDSA","kid":1}`, `{"alg":"EdDSA","typ":{}}`, `{"alg":"EdDSA","x5c":"x"}`, "{\"alg\":\"EdDSA\",\"x\":\"\xff\"}",
 	} {
-		wantRefused(t, m, signHeader(edKey, header, good), header)
+		wantInvalid(t, m, signWithHeader(edKey, header, validClaims), header)
 	}
-	valid := signHeader(edKey, `{"alg":"EdDSA","typ":"JWT","kid":"any","other":1e999}`, good)
+	valid := signWithHeader(edKey, `{"alg":"EdDSA","typ":"JWT","kid":"any","other":1e999}`, validClaims)
 	if _, err := m.Verify(t.Context(), valid, now); err != nil {
 		t.Fatal(err)
 	}
 	last := len(valid) - 1
 	for _, bearer := range []string{valid + "==", valid[:last] + "\n" + valid[last:], valid[:last] + string(valid[last]+1), valid + ".."} {
-		wantRefused(t, m, bearer, bearer)
+		wantInvalid(t, m, bearer, bearer)
 	}
 }
 
 // Reference: RFC 7519, section 4.
-func TestAClaimOfTheWrongTypeIsRejected(t *testing.T) {
-	m := method(t, "jwt", "%s", configOf(edKey.Public(), `, "ClaimMappings": {"env": "env", "/a/0/b": "b"}, "ListClaimMappings": {"groups": "g"}`))
+func TestClaimOfWrongTypeIsRejected(t *testing.T) {
+	m := newMethod(t, "jwt", "%s", configOf(edKey.Public(), `, "ClaimMappings": {"env": "env", "/a/0/b": "b"}, "ListClaimMappings": {"groups": "g"}`))
 	for _, member := range []string{
 		`"nbf":"9999999"`, `"nbf":null`, `"iat":true`, `"exp":"2000100"`, `"exp":0`, `"exp":1e999`, `"exp":-1`, `"sub":1`, `"jti":[]`, `"iss":1`,
 		`"aud":{}`, `"aud":[]`, `"aud":null`, `"env":["prod","eu"]`, `"env":{}`, `"groups":{}`, `"groups":[["a"]]`, `"groups":[null]`,
 		`"a":"x"`, `"a":[[]]`, `"env":"prod","\u0065nv":"dev"`, `"x":[{"y":1,"y":2}]`, `"x":1}{"y":1`,
 	} {
-		begin := `{"iat":2000000,`
+		prefix := `{"iat":2000000,`
 		if strings.HasPrefix(member, `"iat"`) {
-			begin = `{"exp":2000100,`
+			prefix = `{"exp":2000100,`
 		}
-		wantRefused(t, m, sign(edKey, "EdDSA", begin+member+"}"), member)
+		wantInvalid(t, m, sign(edKey, "EdDSA", prefix+member+"}"), member)
 	}
 	for claims, want := range map[string]string{
 		`{"exp":2000100.5,"env":true,"a":[{"b":7}],"groups":"one"}`: "{map[value.b:7 value.env:true] map[list.g:[one]]}",
@@ -79,12 +79,12 @@ func TestAClaimOfTheWrongTypeIsRejected(t *testing.T) {
 	}
 }
 
-func TestLeewaysHaveConsulsUnitsAndABound(t *testing.T) {
+func TestLeewayUnitsAndLimit(t *testing.T) {
 	const day = 24 * time.Hour
 	for _, c := range []struct {
-		value    string
-		want     time.Duration
-		writable bool
+		value       string
+		want        time.Duration
+		passesCheck bool
 	}{
 		{`5000000000`, 5 * time.Second, true}, {`"5000000000"`, 5 * time.Second, true}, {`1.5e11`, 150 * time.Second, true},
 		{`30`, 30 * time.Second, true}, {`"30"`, 30 * time.Second, true}, {`"2m"`, 2 * time.Minute, true}, {`86400`, day, true},
@@ -93,27 +93,27 @@ func TestLeewaysHaveConsulsUnitsAndABound(t *testing.T) {
 	} {
 		for _, name := range []string{"ClockSkewLeeway", "ExpirationLeeway", "NotBeforeLeeway"} {
 			config := configOf(edKey.Public(), fmt.Sprintf(`, %q: %s`, name, c.value))
-			if err := Check("jwt", []byte(config)); (err == nil) != c.writable {
+			if err := Check("jwt", []byte(config)); (err == nil) != c.passesCheck {
 				t.Errorf("%s %s: %v", name, c.value, err)
 			}
-			total, claims, sense := max(c.want, 0), `{"exp":2000000}`, time.Duration(1)
+			total, claims, direction := max(c.want, 0), `{"exp":2000000}`, time.Duration(1)
 			if name != "ClockSkewLeeway" || c.want == 0 {
 				total += time.Minute
 			}
 			if name == "NotBeforeLeeway" {
-				claims, sense = `{"nbf":2000000}`, -1
+				claims, direction = `{"nbf":2000000}`, -1
 			}
-			m, bearer := method(t, "jwt", "%s", config), sign(edKey, "EdDSA", claims)
-			_, within := m.Verify(t.Context(), bearer, now.Add(sense*(total-time.Second/2)))
-			_, beyond := m.Verify(t.Context(), bearer, now.Add(sense*(total+time.Second/2)))
-			if within != nil || beyond == nil {
-				t.Errorf("%s %s: just within %v: %v; just beyond: %v", name, c.value, total, within, beyond)
+			m, bearer := newMethod(t, "jwt", "%s", config), sign(edKey, "EdDSA", claims)
+			_, errWithin := m.Verify(t.Context(), bearer, now.Add(direction*(total-time.Second/2)))
+			_, errBeyond := m.Verify(t.Context(), bearer, now.Add(direction*(total+time.Second/2)))
+			if errWithin != nil || errBeyond == nil {
+				t.Errorf("%s %s: just within %v: %v; just beyond: %v", name, c.value, total, errWithin, errBeyond)
 			}
 		}
 	}
 }
 
-func TestAConfigThatCannotWorkIsRejected(t *testing.T) {
+func TestUnusableConfigIsRejected(t *testing.T) {
 	ed := edKey.Public()
 	weak, _ := rsa.GenerateKey(rand.Reader, 1024)
 	for _, config := range []string{
@@ -124,15 +124,15 @@ func TestAConfigThatCannotWorkIsRejected(t *testing.T) {
 			t.Error(config)
 		}
 	}
-	wantRefused(t, method(t, "jwt", "%s", configOf(weak.Public(), "")), sign(weak, "RS256", `{"exp":2000100}`), "a stored key of 1024 bits")
+	wantInvalid(t, newMethod(t, "jwt", "%s", configOf(weak.Public(), "")), sign(weak, "RS256", `{"exp":2000100}`), "a stored key of 1024 bits")
 }
 
 // Reference: RFC 7518, section 3.4.
-func TestAnAlgorithmNeedsItsCurve(t *testing.T) {
+func TestAlgorithmMustMatchCurve(t *testing.T) {
 	key, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	input := pack([]byte(`{"alg":"ES384"}`)) + "." + pack([]byte(`{"exp":2000100}`))
-	sum := sha512.Sum384([]byte(input))
-	r, s, _ := ecdsa.Sign(rand.Reader, key, sum[:])
-	bearer := input + "." + pack(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))
-	wantRefused(t, method(t, "jwt", "%s", configOf(key.Public(), "")), bearer, "ES384 with P-256")
+	input := encodeBase64([]byte(`{"alg":"ES384"}`)) + "." + encodeBase64([]byte(`{"exp":2000100}`))
+	digest := sha512.Sum384([]byte(input))
+	r, s, _ := ecdsa.Sign(rand.Reader, key, digest[:])
+	bearer := input + "." + encodeBase64(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))
+	wantInvalid(t, newMethod(t, "jwt", "%s", configOf(key.Public(), "")), bearer, "ES384 with P-256")
 }

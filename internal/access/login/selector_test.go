@@ -2,11 +2,11 @@ package login
 
 import "testing"
 
-func TestSelectorsTellMissingClaimsFromEmptyOnes(t *testing.T) {
+func TestSelectorsDistinguishMissingAndEmptyClaims(t *testing.T) {
 	m := withFixedKey(t)
 	const common = `{"iss":"ci","aud":"praetor","exp":2000100`
 	tokens := []string{
-		good,
+		validClaims,
 		common + `,"kubernetes.io":{"namespace":""},"groups":[]}`,
 		common + `,"kubernetes.io":{"namespace":null},"groups":null}`,
 		common + `}`,

@@ -25,21 +25,21 @@ type signedToken struct {
 func parseToken(bearer string) (t signedToken, err error) {
 	parts := strings.Split(bearer, ".")
 	if len(parts) != 3 {
-		return t, refused("it is no signed JWT")
+		return t, invalidToken("it is no signed JWT")
 	}
-	header := parseObject(unpack(parts[0]))
+	header := parseObject(decodeBase64(parts[0]))
 	if header == nil {
-		return t, refused("it is no signed JWT: its header is not a JSON object with unique names")
+		return t, invalidToken("it is no signed JWT: its header is not a JSON object with unique names")
 	}
 	if err := checkTypes(header, "header", headerTypes); err != nil {
 		return t, err
 	}
 	if _, ok := header["crit"]; ok {
-		return t, refused("it needs an extension (crit), and none is supported")
+		return t, invalidToken("it needs an extension (crit), and none is supported")
 	}
 	t.alg, _ = header["alg"].(string)
 	t.kid, _ = header["kid"].(string)
-	t.input, t.payload, t.signature = []byte(parts[0]+"."+parts[1]), unpack(parts[1]), unpack(parts[2])
+	t.input, t.payload, t.signature = []byte(parts[0]+"."+parts[1]), decodeBase64(parts[1]), decodeBase64(parts[2])
 	return t, nil
 }
 
@@ -64,17 +64,17 @@ var (
 	keyTypes = []member{{"use", is[string]}, {"key_ops", isStrings}, {"alg", is[string]}, {"kid", is[string]}}
 )
 
-func checkTypes(o object, what string, members []member) error {
+func checkTypes(o object, kind string, members []member) error {
 	for _, m := range members {
 		if v, ok := o[m.name]; ok && !m.valid(v) {
-			return wrongType(what, m.name)
+			return wrongType(kind, m.name)
 		}
 	}
 	return nil
 }
 
-func wrongType(what, name string) error {
-	return refused(fmt.Sprintf("the %s %q has the wrong type", what, name))
+func wrongType(kind, name string) error {
+	return invalidToken(fmt.Sprintf("the %s %q has the wrong type", kind, name))
 }
 
 func is[T any](v any) bool {
@@ -88,19 +88,19 @@ func isStrings(v any) bool {
 }
 
 func isDate(v any) bool {
-	_, ok := date(v)
+	_, ok := numericDate(v)
 	return ok
 }
 
-// date returns a NumericDate: seconds since 1970, possibly with a fraction.
-func date(v any) (float64, bool) {
+// numericDate returns a NumericDate: seconds since 1970, possibly with a fraction.
+func numericDate(v any) (float64, bool) {
 	n, _ := v.(json.Number)
 	f, err := n.Float64()
 	return f, err == nil
 }
 
-// unpack decodes base64url without padding or line breaks. It returns nil for anything else.
-func unpack(text string) []byte {
+// decodeBase64 decodes base64url without padding or line breaks. It returns nil for anything else.
+func decodeBase64(text string) []byte {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || strings.ContainsAny(text, "\r\n") {
 		return nil
@@ -110,13 +110,13 @@ func unpack(text string) []byte {
 
 // parseObject returns nil unless text is one JSON object in UTF-8 in which no object
 // repeats a name. With a repeated name, the issuer may have checked the other value.
-func parseObject(text []byte) (o object) {
-	decoder := func() *json.Decoder {
-		d := json.NewDecoder(bytes.NewReader(text))
+func parseObject(data []byte) (o object) {
+	newDecoder := func() *json.Decoder {
+		d := json.NewDecoder(bytes.NewReader(data))
 		d.UseNumber()
 		return d
 	}
-	if !utf8.Valid(text) || !json.Valid(text) || !uniqueNames(decoder()) || decoder().Decode(&o) != nil {
+	if !utf8.Valid(data) || !json.Valid(data) || !uniqueNames(newDecoder()) || newDecoder().Decode(&o) != nil {
 		return nil
 	}
 	return o

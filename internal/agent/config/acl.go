@@ -28,19 +28,19 @@ type ACL struct {
 	Tokens        access.Secrets `key:"acl.tokens"`
 }
 
-// aclDraft has the settings that finishACL needs.
-type aclDraft struct {
+// aclBuilder has the settings that finishACL needs.
+type aclBuilder struct {
 	enabled            *bool
 	policyTTL, roleTTL time.Duration
-	old                ACL // by the spellings before Consul 1.4; the new ones win
+	legacy             ACL // by the spellings before Consul 1.4; the new ones win
 }
 
 const defaultTokenTTL = 30 * time.Second
 
-func (c *draft) aclKeys() table {
-	a, old := &c.ACL, &c.acl.old
+func (c *builder) aclKeys() table {
+	a, legacy := &c.ACL, &c.acl.legacy
 	tokens := table{
-		"master": renamed("initial_management", old.token(access.Initial)), "agent_master": renamed("agent_recovery", old.token(access.Recovery)),
+		"master": renamed("initial_management", legacy.token(access.Initial)), "agent_master": renamed("agent_recovery", legacy.token(access.Recovery)),
 		"managed_service_provider": unsupported(noTenant),
 	}
 	for _, p := range []access.Purpose{access.Default, access.Agent, access.DNS, access.Files, access.Recovery, access.Replication, access.Initial} {
@@ -55,28 +55,28 @@ func (c *draft) aclKeys() table {
 			"enable_token_replication": boolean(&a.CopyTokens),
 			"enable_token_persistence": boolean(&a.KeepTokens),
 			"tokens":                   object(tokens),
-			"disabled_ttl":             unsupported(fixed), "msp_disable_bootstrap": unsupported(noTenant),
+			"disabled_ttl":             unsupported(notConfigurable), "msp_disable_bootstrap": unsupported(noTenant),
 		}),
-		"acl_datacenter":             renamed("primary_datacenter with acl.enabled", text(&old.Primary)),
-		"acl_default_policy":         renamed("acl.default_policy", old.defaultPolicy()),
-		"acl_down_policy":            renamed("acl.down_policy", old.downPolicy()),
-		"acl_ttl":                    renamed("acl.token_ttl", duration(&old.TTL)),
-		"acl_enable_key_list_policy": renamed("acl.enable_key_list_policy", boolean(&old.KeyList)),
-		"enable_acl_replication":     renamed("acl.enable_token_replication", boolean(&old.CopyTokens)),
-		"acl_token":                  renamed("acl.tokens.default", old.token(access.Default)),
-		"acl_agent_token":            renamed("acl.tokens.agent", old.token(access.Agent)),
-		"acl_agent_master_token":     renamed("acl.tokens.agent_recovery", old.token(access.Recovery)),
-		"acl_master_token":           renamed("acl.tokens.initial_management", old.token(access.Initial)),
-		"acl_replication_token":      renamed("acl.tokens.replication", old.token(access.Replication)),
-		"acl_enforce_version_8":      unsupported(fixed), "acl_disabled_ttl": unsupported(fixed),
+		"acl_datacenter":             renamed("primary_datacenter with acl.enabled", text(&legacy.Primary)),
+		"acl_default_policy":         renamed("acl.default_policy", legacy.defaultPolicy()),
+		"acl_down_policy":            renamed("acl.down_policy", legacy.downPolicy()),
+		"acl_ttl":                    renamed("acl.token_ttl", duration(&legacy.TTL)),
+		"acl_enable_key_list_policy": renamed("acl.enable_key_list_policy", boolean(&legacy.KeyList)),
+		"enable_acl_replication":     renamed("acl.enable_token_replication", boolean(&legacy.CopyTokens)),
+		"acl_token":                  renamed("acl.tokens.default", legacy.token(access.Default)),
+		"acl_agent_token":            renamed("acl.tokens.agent", legacy.token(access.Agent)),
+		"acl_agent_master_token":     renamed("acl.tokens.agent_recovery", legacy.token(access.Recovery)),
+		"acl_master_token":           renamed("acl.tokens.initial_management", legacy.token(access.Initial)),
+		"acl_replication_token":      renamed("acl.tokens.replication", legacy.token(access.Replication)),
+		"acl_enforce_version_8":      unsupported(notConfigurable), "acl_disabled_ttl": unsupported(notConfigurable),
 	}
 }
 
 // renamed is a setting under an old name.
-func renamed(to string, s setting) setting {
+func renamed(newName string, s setting) setting {
 	set := s.set
 	s.set = func(d *decoder, v *hcl.Value) {
-		d.warn(v.At, "is an old spelling of %s", to)
+		d.warn(v.Offset, "is an old spelling of %s", newName)
 		set(d, v)
 	}
 	return s
@@ -88,10 +88,10 @@ func (a *ACL) downPolicy() setting {
 	return oneOf(&a.DownPolicy, string(acl.DownExtend), string(acl.DownAsync), string(acl.DownDeny), string(acl.DownAllow))
 }
 
-func oneOf(p *string, words ...string) setting {
+func oneOf(p *string, choices ...string) setting {
 	return parsed(p, func(s string) error {
-		if *p = strings.ToLower(s); s != "" && !slices.Contains(words, *p) {
-			return fmt.Errorf("%q is none of %s", s, strings.Join(words, ", "))
+		if *p = strings.ToLower(s); s != "" && !slices.Contains(choices, *p) {
+			return fmt.Errorf("%q is none of %s", s, strings.Join(choices, ", "))
 		}
 		return nil
 	})
@@ -109,28 +109,28 @@ func (a *ACL) setToken(p access.Purpose, secret string) {
 	a.Tokens[p] = strings.TrimSpace(secret)
 }
 
-// takeOld fills in what only the old spellings say.
-func (a *ACL) takeOld(old ACL) {
-	a.Primary, a.TTL = cmp.Or(a.Primary, old.Primary), cmp.Or(a.TTL, old.TTL)
-	a.DefaultPolicy, a.DownPolicy = cmp.Or(a.DefaultPolicy, old.DefaultPolicy), cmp.Or(a.DownPolicy, old.DownPolicy)
-	a.Enabled, a.KeyList = old.Primary != "", a.KeyList || old.KeyList
-	a.CopyTokens = a.CopyTokens || old.CopyTokens || old.Tokens[access.Replication] != ""
-	for p, secret := range old.Tokens {
+// mergeLegacy fills in what only the old spellings say.
+func (a *ACL) mergeLegacy(legacy ACL) {
+	a.Primary, a.TTL = cmp.Or(a.Primary, legacy.Primary), cmp.Or(a.TTL, legacy.TTL)
+	a.DefaultPolicy, a.DownPolicy = cmp.Or(a.DefaultPolicy, legacy.DefaultPolicy), cmp.Or(a.DownPolicy, legacy.DownPolicy)
+	a.Enabled, a.KeyList = legacy.Primary != "", a.KeyList || legacy.KeyList
+	a.CopyTokens = a.CopyTokens || legacy.CopyTokens || legacy.Tokens[access.Replication] != ""
+	for p, secret := range legacy.Tokens {
 		a.setToken(p, cmp.Or(a.Tokens[p], secret))
 	}
 }
 
-// checksTokens reports whether finishACL will turn access control on.
-func (c *draft) checksTokens() bool {
+// aclEnabled reports whether finishACL will turn access control on.
+func (c *builder) aclEnabled() bool {
 	if c.acl.enabled != nil {
 		return *c.acl.enabled
 	}
-	return c.ACL.Secure || c.acl.old.Primary != ""
+	return c.ACL.Secure || c.acl.legacy.Primary != ""
 }
 
-func (c *draft) finishACL(Environment) (warnings []string, _ error) {
+func (c *builder) finishACL(Environment) (warnings []string, _ error) {
 	a, enabled := &c.ACL, c.acl.enabled
-	if a.takeOld(c.acl.old); enabled != nil {
+	if a.mergeLegacy(c.acl.legacy); enabled != nil {
 		a.Enabled, a.Off = *enabled, !*enabled
 	}
 	a.Off = a.Off || !a.Enabled && c.allowUnprotected

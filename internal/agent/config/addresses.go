@@ -10,7 +10,7 @@ import (
 )
 
 // finishTemplates fills in the address templates.
-func (c *draft) finishTemplates(env Environment) (warnings []string, err error) {
+func (c *builder) finishTemplates(env Environment) (warnings []string, err error) {
 	for _, a := range []struct {
 		key  string
 		text *string
@@ -22,7 +22,7 @@ func (c *draft) finishTemplates(env Environment) (warnings []string, err error) 
 		{"client_addr", &c.client}, {"addresses.http", &c.httpAddr}, {"addresses.dns", &c.dnsAddr},
 	} {
 		*a.text, err = expand(*a.text, env)
-		if errors.Is(err, errNoFit) && strings.HasPrefix(a.key, "advertise_") {
+		if errors.Is(err, errNoMatch) && strings.HasPrefix(a.key, "advertise_") {
 			warnings = append(warnings, fmt.Sprintf("%s is ignored: %v", a.key, err))
 		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", a.key, err)
@@ -35,7 +35,7 @@ func (c *draft) finishTemplates(env Environment) (warnings []string, err error) 
 		var out []string
 		for _, s := range *a.list {
 			text, err := expand(s, env)
-			if errors.Is(err, errNoFit) {
+			if errors.Is(err, errNoMatch) {
 				warnings = append(warnings, fmt.Sprintf("an entry of %s is ignored: %v", a.key, err))
 			} else if err != nil {
 				return nil, fmt.Errorf("%s: %w", a.key, err)
@@ -51,7 +51,7 @@ func (c *draft) finishTemplates(env Environment) (warnings []string, err error) 
 	return warnings, nil
 }
 
-func (c *draft) finishAddresses(env Environment) (warnings []string, err error) {
+func (c *builder) finishAddresses(env Environment) (warnings []string, err error) {
 	a := &c.Addresses
 	if a.Bind, err = parseAddr(c.bind); err != nil {
 		return nil, fmt.Errorf("bind_addr: %w", err)
@@ -63,7 +63,7 @@ func (c *draft) finishAddresses(env Environment) (warnings []string, err error) 
 			return nil, fmt.Errorf("advertise_addr: %w", err)
 		}
 	case a.Bind.IsUnspecified():
-		if a.Advertise, warnings, err = ownAddress(env, a.Bind.Is4()); err != nil {
+		if a.Advertise, warnings, err = detectAdvertiseAddr(env, a.Bind.Is4()); err != nil {
 			return nil, err
 		}
 	}
@@ -82,7 +82,7 @@ func (c *draft) finishAddresses(env Environment) (warnings []string, err error) 
 	if err := c.finishSerf(); err != nil {
 		return nil, err
 	}
-	ips := c.takeSockets()
+	ips := c.extractSockets()
 	if a.HTTP, err = parseAddrs("addresses.http", ips, c.client); err != nil {
 		return nil, err
 	}
@@ -96,14 +96,14 @@ func (c *draft) finishAddresses(env Environment) (warnings []string, err error) 
 	}
 	a.DNS, err = parseAddrs("addresses.dns", c.dnsAddr, c.client)
 	for _, h := range a.HTTP {
-		if err == nil && !h.IsLoopback() && !c.checksTokens() {
+		if err == nil && !h.IsLoopback() && !c.aclEnabled() {
 			warnings = append(warnings, fmt.Sprintf("HTTP listens on %v: ACLs are off, so whoever reaches the port may read and write everything", h))
 		}
 	}
 	return warnings, err
 }
 
-func (c *draft) finishFamilies() (err error) {
+func (c *builder) finishFamilies() (err error) {
 	a, text := &c.Addresses, &c.families
 	for _, f := range []struct {
 		key, text string
@@ -130,13 +130,13 @@ func (c *draft) finishFamilies() (err error) {
 // advertised ones are also those of their own family, unless there are others.
 func (a *Addresses) Tagged() map[string]string {
 	tags := map[string]string{}
-	add := func(network string, usual, ipv4, ipv6 netip.Addr) {
-		tags[network] = usual.String()
-		if usual.Is4() && !ipv4.IsValid() {
-			ipv4 = usual
+	add := func(network string, advertised, ipv4, ipv6 netip.Addr) {
+		tags[network] = advertised.String()
+		if advertised.Is4() && !ipv4.IsValid() {
+			ipv4 = advertised
 		}
-		if usual.Is6() && !ipv6.IsValid() {
-			ipv6 = usual
+		if advertised.Is6() && !ipv6.IsValid() {
+			ipv6 = advertised
 		}
 		if ipv4.IsValid() {
 			tags[network+"_ipv4"] = ipv4.String()
@@ -154,9 +154,9 @@ func (a *Addresses) Tagged() map[string]string {
 // supports, in bytes.
 const maxSocketPath = 103
 
-// takeSockets moves the unix sockets from addresses.http to Sockets, and
+// extractSockets moves the unix sockets from addresses.http to Sockets, and
 // returns the other addresses.
-func (c *draft) takeSockets() string {
+func (c *builder) extractSockets() string {
 	var ips []string
 	for _, s := range strings.Fields(c.httpAddr) {
 		if path, ok := strings.CutPrefix(s, "unix://"); ok {
@@ -170,12 +170,12 @@ func (c *draft) takeSockets() string {
 
 // parseAddrs parses a list of addresses that are separated by spaces. The
 // default is client, the value of client_addr. No two results overlap.
-func parseAddrs(key, own, client string) ([]netip.Addr, error) {
-	if own == "" {
-		key, own = "client_addr", client
+func parseAddrs(key, value, clientAddr string) ([]netip.Addr, error) {
+	if value == "" {
+		key, value = "client_addr", clientAddr
 	}
 	var out []netip.Addr
-	for _, s := range strings.Fields(own) {
+	for _, s := range strings.Fields(value) {
 		if strings.HasPrefix(s, "unix:") {
 			return nil, fmt.Errorf("%s: unix sockets such as %q are for addresses.http, as \"unix:///path\": give an IP address here", key, s)
 		}
@@ -197,37 +197,37 @@ func parseAddrs(key, own, client string) ([]netip.Addr, error) {
 // sharedSpace (RFC 6598) is the private network of many clusters of containers.
 var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 
-// ownAddress returns the address to advertise when the agent listens on all
+// detectAdvertiseAddr returns the address to advertise when the agent listens on all
 // addresses: the only private IPv4 address, or the only public IPv6 address.
-func ownAddress(env Environment, v4 bool) (netip.Addr, []string, error) {
+func detectAdvertiseAddr(env Environment, v4 bool) (netip.Addr, []string, error) {
 	all, err := env.interfaces()
 	if err != nil {
 		return netip.Addr{}, nil, fmt.Errorf("bind_addr is unspecified, and the interfaces cannot be listed: %w; give advertise_addr", err)
 	}
-	var fit, shared, loop []netip.Addr
+	var candidates, shared, loopback []netip.Addr
 	for _, i := range all {
 		switch a := i.Address.Addr(); {
 		case a.Is4() != v4, i.Flags&net.FlagUp == 0:
 		case a.IsLoopback():
-			loop = append(loop, a)
+			loopback = append(loopback, a)
 		case v4 && a.IsPrivate(), !v4 && a.IsGlobalUnicast() && !a.IsPrivate():
-			fit = append(fit, a)
+			candidates = append(candidates, a)
 		case sharedSpace.Contains(a):
 			shared = append(shared, a)
 		}
 	}
-	if len(fit) == 0 {
-		fit = shared
+	if len(candidates) == 0 {
+		candidates = shared
 	}
-	slices.SortFunc(fit, netip.Addr.Compare)
-	fit = slices.Compact(fit)
+	slices.SortFunc(candidates, netip.Addr.Compare)
+	candidates = slices.Compact(candidates)
 	switch {
-	case len(fit) == 1:
-		return fit[0], nil, nil
-	case len(fit) > 1:
-		return netip.Addr{}, nil, fmt.Errorf("this host has several addresses that others may reach it by: %v; say which one with -bind or -advertise", fit)
-	case len(loop) > 0 && len(all) == len(loop):
-		return loop[0], []string{fmt.Sprintf("this host has only %v: no other host can reach this agent; give -advertise otherwise", loop[0])}, nil
+	case len(candidates) == 1:
+		return candidates[0], nil, nil
+	case len(candidates) > 1:
+		return netip.Addr{}, nil, fmt.Errorf("this host has several addresses that others may reach it by: %v; say which one with -bind or -advertise", candidates)
+	case len(loopback) > 0 && len(all) == len(loopback):
+		return loopback[0], []string{fmt.Sprintf("this host has only %v: no other host can reach this agent; give -advertise otherwise", loopback[0])}, nil
 	}
 	return netip.Addr{}, nil, errors.New("this host has no private address that others could reach it by: give one with -bind or -advertise")
 }

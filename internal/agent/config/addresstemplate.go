@@ -40,7 +40,7 @@ func expand(s string, env Environment) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("the interfaces cannot be listed: %w; give the IP address itself", err)
 	}
-	t, err := template.New("address").Funcs(functions(all)).Parse(s)
+	t, err := template.New("address").Funcs(templateFuncs(all)).Parse(s)
 	if err != nil {
 		return "", fmt.Errorf("%q is no address template: %s", s, strings.TrimPrefix(err.Error(), "template: address:1: "))
 	}
@@ -53,28 +53,28 @@ func expand(s string, env Environment) (string, error) {
 	}
 	text := strings.TrimSpace(out.String())
 	switch {
-	case text == "" && env.Elsewhere:
-		return elsewhere.Address.Addr().String(), nil
+	case text == "" && env.OtherMachine:
+		return placeholderInterface.Address.Addr().String(), nil
 	case text == "":
-		return "", fmt.Errorf("%w %q: it has %s", errNoFit, s, listed(all))
+		return "", fmt.Errorf("%w %q: it has %s", errNoMatch, s, formatInterfaces(all))
 	}
 	return text, nil
 }
 
-// errNoFit is the error for a template that yields no address.
-var errNoFit = errors.New("no address of this host fits")
+// errNoMatch is the error for a template that yields no address.
+var errNoMatch = errors.New("no address of this host fits")
 
-// elsewhere stands for the interfaces of another machine.
-var elsewhere = Interface{Name: "eth0", Address: netip.MustParsePrefix("10.0.0.1/24"), Flags: net.FlagUp, Default: true}
+// placeholderInterface stands for the interfaces of another machine.
+var placeholderInterface = Interface{Name: "eth0", Address: netip.MustParsePrefix("10.0.0.1/24"), Flags: net.FlagUp, Default: true}
 
 func (env Environment) interfaces() (interfaces, error) {
-	if env.Elsewhere {
-		return interfaces{elsewhere}, nil
+	if env.OtherMachine {
+		return interfaces{placeholderInterface}, nil
 	}
 	return env.Interfaces()
 }
 
-func listed(all interfaces) string {
+func formatInterfaces(all interfaces) string {
 	var out []string
 	for _, i := range all {
 		out = append(out, i.Name+" "+i.Address.String())
@@ -85,8 +85,8 @@ func listed(all interfaces) string {
 // interfaces is what the functions of a template work on.
 type interfaces []Interface
 
-// functions returns the functions of address templates.
-func functions(all interfaces) template.FuncMap {
+// templateFuncs returns the functions of address templates.
+func templateFuncs(all interfaces) template.FuncMap {
 	public := func(i Interface) bool { return !inAny(i.Address.Addr(), rfcNetworks["6890"]) }
 	private := func(i Interface) bool { return !public(i) }
 	usable := all.filter(func(i Interface) bool { return interfaceFlags["up"](i) && interfaceFlags["forwardable"](i) })
@@ -111,20 +111,20 @@ func functions(all interfaces) template.FuncMap {
 		"GetInterfaceIPs": func(name string) (string, error) { l, err := all.named(name); return every(l), err },
 
 		"include": include,
-		"exclude": func(what, value string, list interfaces) (interfaces, error) {
-			out, err := include(what, value, list)
+		"exclude": func(attribute, value string, list interfaces) (interfaces, error) {
+			out, err := include(attribute, value, list)
 			return list.filter(func(i Interface) bool { return !slices.Contains(out, i) }), err
 		},
 		"sort": func(keys string, list interfaces) (interfaces, error) {
 			list = slices.Clone(list)
 			return list, list.sort(keys)
 		},
-		"unique": func(what string, list interfaces) interfaces {
+		"unique": func(attribute string, list interfaces) interfaces {
 			seen := map[string]bool{}
 			return list.filter(func(i Interface) bool {
-				again := seen[i.attr(what)]
-				seen[i.attr(what)] = true
-				return !again
+				duplicate := seen[i.attr(attribute)]
+				seen[i.attr(attribute)] = true
+				return !duplicate
 			})
 		},
 		"limit":  limit,
@@ -169,16 +169,16 @@ func offset(n int, list interfaces) interfaces {
 
 // addressMath adds a signed number to each "address", or selects an address in
 // each "network": "+1" is the first after the network's own, "-1" the last.
-func addressMath(what, value string, list interfaces) (interfaces, error) {
+func addressMath(target, value string, list interfaces) (interfaces, error) {
 	n, ok := new(big.Int).SetString(value, 10)
-	if what = strings.ToLower(what); !ok || what != "address" && what != "network" {
-		return nil, fmt.Errorf("math %q %q is not supported; use address or network, and a number such as \"+1\"", what, value)
+	if target = strings.ToLower(target); !ok || target != "address" && target != "network" {
+		return nil, fmt.Errorf("math %q %q is not supported; use address or network, and a number such as \"+1\"", target, value)
 	}
 	list = slices.Clone(list)
 	for k, i := range list {
 		base, bits := i.Address.Addr(), i.Address.Addr().BitLen()
 		step := new(big.Int).Set(n)
-		if what == "network" {
+		if target == "network" {
 			base = i.Address.Masked().Addr()
 			step.Mod(step, new(big.Int).Lsh(big.NewInt(1), uint(bits-i.Address.Bits())))
 		}
@@ -193,18 +193,18 @@ func addressMath(what, value string, list interfaces) (interfaces, error) {
 func limit(n int, list interfaces) interfaces { return list[:min(max(n, 0), len(list))] }
 
 // attr returns an attribute of the first interface.
-func attr(what string, list interfaces) string { return join(what, " ", limit(1, list)) }
+func attr(attribute string, list interfaces) string { return join(attribute, " ", limit(1, list)) }
 
-func join(what, between string, list interfaces) string {
+func join(attribute, sep string, list interfaces) string {
 	var out []string
 	for _, i := range list {
-		out = append(out, i.attr(what))
+		out = append(out, i.attr(attribute))
 	}
-	return strings.Join(out, between)
+	return strings.Join(out, sep)
 }
 
-func (i Interface) attr(what string) string {
-	switch strings.ToLower(what) {
+func (i Interface) attr(attribute string) string {
+	switch strings.ToLower(attribute) {
 	case "name":
 		return i.Name
 	case "size", "mask_bits":
@@ -259,15 +259,15 @@ func inAny(a netip.Addr, list []netip.Prefix) bool {
 
 // include keeps the interfaces that have a value. Between several values stands
 // a "|": an interface needs all of the flags, and one of anything else.
-func include(what, value string, list interfaces) (interfaces, error) {
+func include(attribute, value string, list interfaces) (interfaces, error) {
 	words := strings.Split(value, "|")
-	switch strings.ToLower(what) {
+	switch strings.ToLower(attribute) {
 	case "name", "address":
 		re, err := regexp.Compile(value)
 		if err != nil {
 			return nil, err
 		}
-		return list.filter(func(i Interface) bool { return re.MatchString(i.attr(what)) }), nil
+		return list.filter(func(i Interface) bool { return re.MatchString(i.attr(attribute)) }), nil
 	case "flag", "flags":
 		for _, w := range words {
 			has := interfaceFlags[strings.ToLower(w)]
@@ -280,30 +280,30 @@ func include(what, value string, list interfaces) (interfaces, error) {
 	case "type", "size":
 		return list.filter(func(i Interface) bool {
 			return slices.ContainsFunc(words, func(w string) bool {
-				return strings.EqualFold(w, "ip") || strings.EqualFold(strings.TrimPrefix(w, "/"), i.attr(what))
+				return strings.EqualFold(w, "ip") || strings.EqualFold(strings.TrimPrefix(w, "/"), i.attr(attribute))
 			})
 		}), nil
 	case "network", "rfc":
-		var in []netip.Prefix
+		var networks []netip.Prefix
 		for _, w := range words {
 			p, err := netip.ParsePrefix(w)
 			switch {
 			case err == nil:
-				in = append(in, p)
+				networks = append(networks, p)
 			case rfcNetworks[w] != nil:
-				in = append(in, rfcNetworks[w]...)
+				networks = append(networks, rfcNetworks[w]...)
 			default:
 				return nil, fmt.Errorf("%q is no network and no RFC that is known here", w)
 			}
 		}
-		return list.filter(func(i Interface) bool { return inAny(i.Address.Addr(), in) }), nil
+		return list.filter(func(i Interface) bool { return inAny(i.Address.Addr(), networks) }), nil
 	}
-	return nil, fmt.Errorf("nothing can be chosen by %q; use name, address, type, size, flags, network or rfc", what)
+	return nil, fmt.Errorf("nothing can be chosen by %q; use name, address, type, size, flags, network or rfc", attribute)
 }
 
 // sort sorts by a list of keys. One that begins with "-" is in reverse.
 func (l interfaces) sort(keys string) error {
-	by := map[string]func(a, b Interface) int{
+	comparators := map[string]func(a, b Interface) int{
 		"address": func(a, b Interface) int { return a.Address.Addr().Compare(b.Address.Addr()) },
 		"name":    func(a, b Interface) int { return cmp.Compare(a.Name, b.Name) },
 		"type":    func(a, b Interface) int { return cmp.Compare(a.attr("type"), b.attr("type")) },
@@ -317,7 +317,7 @@ func (l interfaces) sort(keys string) error {
 	slices.Reverse(words) // the first key counts most, so it comes last
 	for _, w := range words {
 		w = strings.TrimSpace(w)
-		compare := by[strings.TrimLeft(w, "+-")]
+		compare := comparators[strings.TrimLeft(w, "+-")]
 		if compare == nil {
 			return fmt.Errorf("nothing can be sorted by %q", w)
 		}

@@ -35,16 +35,16 @@ func (a Autopilot) Stored() state.AutopilotConfig {
 
 // autopilot reads the autopilot block. Consul starts with any duration, so one that
 // the cluster would reject is a warning.
-func (c *draft) autopilot() setting {
+func (c *builder) autopilot() setting {
 	a := &c.Autopilot
-	bounded := func(p *time.Duration) setting {
+	validatedDuration := func(p *time.Duration) setting {
 		s := duration(p)
 		s.set = func(d *decoder, v *hcl.Value) {
 			before := *p
 			duration(p).set(d, v)
 			if err := a.Stored().Validate(); err != nil {
 				*p = before
-				d.warn(v.At, "%v, so %v is used", err, before)
+				d.warn(v.Offset, "%v, so %v is used", err, before)
 			}
 		}
 		return s
@@ -52,8 +52,8 @@ func (c *draft) autopilot() setting {
 	enterprise := unsupported("this is a feature of Consul Enterprise")
 	block := object(table{
 		"cleanup_dead_servers":      boolean(&a.Cleanup),
-		"last_contact_threshold":    bounded(&a.LastContact),
-		"server_stabilization_time": bounded(&a.Stabilization),
+		"last_contact_threshold":    validatedDuration(&a.LastContact),
+		"server_stabilization_time": validatedDuration(&a.Stabilization),
 		"max_trailing_logs":         number(&a.MaxTrailingLogs, 1, 1<<31-1),
 		"min_quorum":                number(&a.MinQuorum, 0, 1<<31-1),
 

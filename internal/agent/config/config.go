@@ -187,8 +187,8 @@ type DNS struct {
 	Truncate    bool                     `key:"dns_config.enable_truncate"`  // set the TC bit when answers are left out
 	OfferTCP    bool                     `key:"dns_config.enable_truncate for clients that can use TCP"`
 
-	MostAddresses int  `key:"dns_config.a_record_limit"`                  // in an answer; 0: no limit
-	NodeMetaTXT   bool `key:"dns_config.enable_additional_node_meta_txt"` // add TXT records to other answers
+	MaxAddresses int  `key:"dns_config.a_record_limit"`                  // in an answer; 0: no limit
+	NodeMetaTXT  bool `key:"dns_config.enable_additional_node_meta_txt"` // add TXT records to other answers
 
 	SOA       SOA
 	Recursors Recursors
@@ -289,12 +289,12 @@ type Definitions struct {
 }
 
 // HTTPListen returns the addresses of the HTTP API. There are none if it is off.
-func (c *Config) HTTPListen() []netip.AddrPort { return listen(c.Addresses.HTTP, c.Ports.HTTP) }
+func (c *Config) HTTPListen() []netip.AddrPort { return listenAddrs(c.Addresses.HTTP, c.Ports.HTTP) }
 
 // DNSListen returns the addresses for DNS. There are none if it is off.
-func (c *Config) DNSListen() []netip.AddrPort { return listen(c.Addresses.DNS, c.Ports.DNS) }
+func (c *Config) DNSListen() []netip.AddrPort { return listenAddrs(c.Addresses.DNS, c.Ports.DNS) }
 
-func listen(addrs []netip.Addr, port int) []netip.AddrPort {
+func listenAddrs(addrs []netip.Addr, port int) []netip.AddrPort {
 	var out []netip.AddrPort
 	for _, a := range addrs {
 		if port >= 0 {

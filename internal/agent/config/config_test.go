@@ -18,14 +18,14 @@ import (
 	"praetor/internal/local"
 )
 
-// machine is the simulated machine of a script: files in memory, a name,
+// fakeMachine is the simulated machine of a script: files in memory, a name,
 // interfaces.
-type machine struct {
+type fakeMachine struct {
 	files map[string]string
 	addrs []string
 }
 
-func (m *machine) env() Environment {
+func (m *fakeMachine) env() Environment {
 	return Environment{
 		Hostname: func() (string, error) { return "host1", nil },
 		Interfaces: func() ([]Interface, error) {
@@ -76,7 +76,7 @@ func (m *machine) env() Environment {
 //	usage             the help text
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		m := &machine{files: map[string]string{}, addrs: []string{"127.0.0.1", "10.0.0.7", "203.0.113.9"}}
+		m := &fakeMachine{files: map[string]string{}, addrs: []string{"127.0.0.1", "10.0.0.7", "203.0.113.9"}}
 		base, _, err := Load([]string{"-data-dir=/data"}, m.env())
 		if err != nil {
 			t.Fatal(err)
@@ -93,14 +93,14 @@ func TestScripts(t *testing.T) {
 			case "load", "reload":
 				next, warnings, err := Load(strings.Fields(c.Input), m.env())
 				if err != nil {
-					return lines(warnings, "warning: ") + "error: " + err.Error()
+					return prefixLines(warnings, "warning: ") + "error: " + err.Error()
 				}
 				if c.Verb == "load" {
 					running = next
-					return lines(warnings, "warning: ") + changes(base, next)
+					return prefixLines(warnings, "warning: ") + formatChanges(base, next)
 				}
 				merged, more := Reload(running, next)
-				return lines(append(warnings, more...), "warning: ") + changes(running, merged)
+				return prefixLines(append(warnings, more...), "warning: ") + formatChanges(running, merged)
 			case "unusable":
 				next, _, err := Load(strings.Fields(c.Input), m.env())
 				if err != nil {
@@ -118,7 +118,7 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-func lines(list []string, prefix string) string {
+func prefixLines(list []string, prefix string) string {
 	var b strings.Builder
 	for _, s := range list {
 		b.WriteString(prefix + s + "\n")
@@ -126,11 +126,11 @@ func lines(list []string, prefix string) string {
 	return b.String()
 }
 
-// changes prints the settings in which b differs from a.
-func changes(a, b *Config) string {
+// formatChanges prints the settings in which b differs from a.
+func formatChanges(a, b *Config) string {
 	var out []string
-	differences("", reflect.ValueOf(*a), reflect.ValueOf(*b), func(path string, _, is reflect.Value) {
-		out = append(out, flat(path, is)...)
+	forEachDiff("", reflect.ValueOf(*a), reflect.ValueOf(*b), func(path string, _, value reflect.Value) {
+		out = append(out, flatten(path, value)...)
 	})
 	if len(out) == 0 {
 		return "as the default"
@@ -138,8 +138,8 @@ func changes(a, b *Config) string {
 	return strings.Join(out, "\n")
 }
 
-// flat prints each setting on a line, without zero values.
-func flat(path string, v reflect.Value) []string {
+// flatten prints each setting on a line, without zero values.
+func flatten(path string, v reflect.Value) []string {
 	if v.Kind() == reflect.Interface {
 		v = v.Elem()
 	}
@@ -151,14 +151,14 @@ func flat(path string, v reflect.Value) []string {
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if !v.Field(i).IsZero() {
-				out = append(out, flat(strings.TrimPrefix(path+"."+v.Type().Field(i).Name, "."), v.Field(i))...)
+				out = append(out, flatten(strings.TrimPrefix(path+"."+v.Type().Field(i).Name, "."), v.Field(i))...)
 			}
 		}
 		return out
 	case reflect.Slice:
 		if v.Len() > 0 && v.Index(0).Kind() == reflect.Struct && v.Index(0).Type() != reflect.TypeFor[netip.AddrPort]() && v.Index(0).Type() != reflect.TypeFor[netip.Addr]() {
 			for i := range v.Len() {
-				out = append(out, flat(fmt.Sprintf("%s[%d]", path, i), v.Index(i))...)
+				out = append(out, flatten(fmt.Sprintf("%s[%d]", path, i), v.Index(i))...)
 			}
 			return out
 		}
@@ -171,9 +171,9 @@ func flat(path string, v reflect.Value) []string {
 	return []string{fmt.Sprintf("%s = %v", path, v)}
 }
 
-func TestHelpIsNoFailure(t *testing.T) {
+func TestHelpFlagReturnsErrHelp(t *testing.T) {
 	for _, arg := range []string{"-h", "--help"} {
-		if _, _, err := Load([]string{arg}, (&machine{}).env()); !errors.Is(err, flag.ErrHelp) {
+		if _, _, err := Load([]string{arg}, (&fakeMachine{}).env()); !errors.Is(err, flag.ErrHelp) {
 			t.Errorf("%s: got %v, want flag.ErrHelp", arg, err)
 		}
 	}
@@ -182,26 +182,26 @@ func TestHelpIsNoFailure(t *testing.T) {
 // The tables must have the canonical spelling of each key, because suggestions
 // use it. No two keys of a table may differ only in case and underscores.
 func TestKeysAreDistinct(t *testing.T) {
-	distinct(t, "", defaults().keys())
+	checkDistinctKeys(t, "", defaults().keys())
 }
 
-func distinct(t *testing.T, of string, keys table) {
+func checkDistinctKeys(t *testing.T, prefix string, keys table) {
 	seen := map[string]string{}
 	for key, s := range keys {
 		if key != strings.ToLower(key) {
-			t.Errorf("key %q is not in lower case", of+key)
+			t.Errorf("key %q is not in lower case", prefix+key)
 		}
-		if other, ok := seen[folded(key)]; ok {
-			t.Errorf("keys %q and %q are the same", of+key, of+other)
+		if other, ok := seen[foldKey(key)]; ok {
+			t.Errorf("keys %q and %q are the same", prefix+key, prefix+other)
 		}
-		seen[folded(key)] = key
-		distinct(t, of+key+".", s.keys)
+		seen[foldKey(key)] = key
+		checkDistinctKeys(t, prefix+key+".", s.keys)
 	}
 }
 
 func TestFlagsAreDistinct(t *testing.T) {
 	seen := map[string]bool{}
-	for _, g := range groups {
+	for _, g := range flagGroups {
 		for _, o := range g.options {
 			for _, name := range o.names {
 				if seen[name] {
@@ -233,7 +233,7 @@ func FuzzMerge(f *testing.F) {
 	})
 }
 
-func TestAddressesHaveTheTagsOfTheCatalog(t *testing.T) {
+func TestTaggedAddresses(t *testing.T) {
 	ip := netip.MustParseAddr
 	for _, test := range []struct {
 		Addresses

@@ -15,11 +15,11 @@ var stateFiles = []string{
 	"peers.json", "reports.json", "server-settings.json", "wan.json",
 }
 
-// isState reports whether a file in a configuration directory is an agent's
+// isStateFile reports whether a file in a configuration directory is an agent's
 // state. The name is not enough, because gossip.json is also a common name for
 // the file with the encryption key. And data_dir may not be known yet, so a data
 // directory is recognized by its node-id file.
-func (c *draft) isState(name string, env Environment) bool {
+func (c *builder) isStateFile(name string, env Environment) bool {
 	if !slices.Contains(stateFiles, filepath.Base(name)) {
 		return false
 	}
@@ -43,7 +43,7 @@ func (c *draft) isState(name string, env Environment) bool {
 	return true
 }
 
-func (c *draft) finishDataDir(Environment) (warnings []string, err error) {
+func (c *builder) finishDataDir(Environment) (warnings []string, err error) {
 	s := &c.Storage
 	switch {
 	case s.Memory && s.Dir != "":
@@ -52,7 +52,7 @@ func (c *draft) finishDataDir(Environment) (warnings []string, err error) {
 	case !s.Memory && s.Dir == "":
 		return nil, errors.New("data_dir must be given, with -data-dir or in a file; or try things out with -dev")
 	}
-	for _, name := range c.clashes {
+	for _, name := range c.stateNameClashes {
 		if !s.Memory && filepath.Dir(name) == filepath.Clean(s.Dir) {
 			return nil, fmt.Errorf("%s is in data_dir, where the agent would overwrite it with its own state: rename the file", name)
 		}

@@ -33,54 +33,54 @@ type setter func(*decoder, *hcl.Value)
 
 // A setting is what a key of a file stands for.
 type setting struct {
-	set    setter
-	form   string // what its value looks like, such as "string"
-	field  any    // a pointer to what it sets, nil if that is not one field
-	keys   table  // those of an object
-	vain   string // why the key has no effect, "" if it has one
-	secret bool   // no message repeats its value
+	set            setter
+	form           string // what its value looks like, such as "string"
+	field          any    // a pointer to what it sets, nil if that is not one field
+	keys           table  // those of an object
+	ignoredBecause string // why the key has no effect, "" if it has one
+	secret         bool   // no message repeats its value
 }
 
 // A table has the keys of an object. The tables are the whole schema.
 type table map[string]setting
 
 // fail rejects a key or a value, which may be a secret in the wrong place.
-func (d *decoder) fail(at int, format string, args ...any) {
-	d.report(at, redact.Strict(fmt.Sprintf(format, args...)))
+func (d *decoder) fail(offset int, format string, args ...any) {
+	d.report(offset, redact.Strict(fmt.Sprintf(format, args...)))
 }
 
-func (d *decoder) report(at int, problem string) {
+func (d *decoder) report(offset int, problem string) {
 	if len(d.errs) < maxErrors {
-		d.errs = append(d.errs, d.at(at, redact.Strict(strings.Join(d.path, ".")), problem))
+		d.errs = append(d.errs, d.errorAt(offset, redact.Strict(strings.Join(d.path, ".")), problem))
 	}
 }
 
-func (d *decoder) warn(at int, format string, args ...any) {
-	d.warnings = append(d.warnings, d.warning(at, format, args...))
+func (d *decoder) warn(offset int, format string, args ...any) {
+	d.warnings = append(d.warnings, d.formatWarning(offset, format, args...))
 }
 
-// warning returns the text of a warning. The caller may decide later whether it
+// formatWarning returns the text of a warning. The caller may decide later whether it
 // applies.
-func (d *decoder) warning(at int, format string, args ...any) string {
-	return fmt.Sprintf("%s:%d: %s: %s", d.name, d.line(at), strings.Join(d.path, "."), fmt.Sprintf(format, args...))
+func (d *decoder) formatWarning(offset int, format string, args ...any) string {
+	return fmt.Sprintf("%s:%d: %s: %s", d.name, d.line(offset), strings.Join(d.path, "."), fmt.Sprintf(format, args...))
 }
 
-// want reports whether the value has that kind, and adds an error if not.
-func (d *decoder) want(v *hcl.Value, k hcl.Kind) bool {
+// expectKind reports whether the value has that kind, and adds an error if not.
+func (d *decoder) expectKind(v *hcl.Value, k hcl.Kind) bool {
 	if v.Kind == k {
 		return true
 	}
 	// In the place of a list or an object, a value belongs to an unknown key.
-	if d.secret || k == hcl.Object || k == hcl.List || !harmless(v.Text) {
-		d.fail(v.At, "expected %v, found %v", k, v.Kind)
+	if d.secret || k == hcl.Object || k == hcl.List || !isHarmless(v.Text) {
+		d.fail(v.Offset, "expected %v, found %v", k, v.Kind)
 	} else {
-		d.fail(v.At, "expected %v, found %v", k, v)
+		d.fail(v.Offset, "expected %v, found %v", k, v)
 	}
 	return false
 }
 
-// in runs f with key added to the path.
-func (d *decoder) in(key string, f func()) {
+// withKey runs f with key added to the path.
+func (d *decoder) withKey(key string, f func()) {
 	d.path = append(d.path, key)
 	f()
 	d.path = d.path[:len(d.path)-1]
@@ -89,7 +89,7 @@ func (d *decoder) in(key string, f func()) {
 // object stores the members of v according to the table. Case and underscores
 // in keys do not matter, as in Consul's first versions.
 func (d *decoder) object(v *hcl.Value, t table) {
-	if v = unwrapped(v); !d.want(v, hcl.Object) {
+	if v = mergeBlocks(v); !d.expectKind(v, hcl.Object) {
 		return
 	}
 	last := map[string]int{} // of each key, the index of the member that counts
@@ -100,12 +100,12 @@ func (d *decoder) object(v *hcl.Value, t table) {
 	}
 	for i, m := range v.Members {
 		key, ok := t.find(m.Key)
-		d.in(m.Key, func() {
+		d.withKey(m.Key, func() {
 			switch {
 			case !ok:
-				d.fail(m.At, "unknown key %q%s", m.Key, didYouMean(m.Key, t))
+				d.fail(m.Offset, "unknown key %q%s", m.Key, didYouMean(m.Key, t))
 			case i < last[key]:
-				d.warn(m.At, "is here again in line %d, and only that counts", d.line(v.Members[last[key]].At))
+				d.warn(m.Offset, "is here again in line %d, and only that counts", d.line(v.Members[last[key]].Offset))
 			case m.Value.Kind != hcl.Null: // null means the same as no key
 				outer := d.secret
 				d.secret = outer || t[key].secret
@@ -122,18 +122,18 @@ func (t table) find(key string) (string, bool) {
 		return key, true
 	}
 	for _, k := range slices.Sorted(maps.Keys(t)) {
-		if folded(k) == folded(key) {
+		if foldKey(k) == foldKey(key) {
 			return k, true
 		}
 	}
 	return "", false
 }
 
-func folded(key string) string { return strings.ToLower(strings.ReplaceAll(key, "_", "")) }
+func foldKey(key string) string { return strings.ToLower(strings.ReplaceAll(key, "_", "")) }
 
 // didYouMean suggests the most similar key of the table, if there is one.
 func didYouMean(key string, t table) string {
-	return spelling.DidYouMean(folded(key), slices.Sorted(maps.Keys(t)), folded)
+	return spelling.DidYouMean(foldKey(key), slices.Sorted(maps.Keys(t)), foldKey)
 }
 
 func object(t table) setting {
@@ -142,7 +142,7 @@ func object(t table) setting {
 
 func text(p *string) setting {
 	return setting{form: "string", field: p, set: func(d *decoder, v *hcl.Value) {
-		if d.want(v, hcl.String) {
+		if d.expectKind(v, hcl.String) {
 			*p = v.Text
 		}
 	}}
@@ -150,7 +150,7 @@ func text(p *string) setting {
 
 func boolean(p *bool) setting {
 	return setting{form: "boolean", field: p, set: func(d *decoder, v *hcl.Value) {
-		if d.want(v, hcl.Bool) {
+		if d.expectKind(v, hcl.Bool) {
 			*p = v.True
 		}
 	}}
@@ -159,7 +159,7 @@ func boolean(p *bool) setting {
 // optionalBool is boolean for a setting that has no fixed default.
 func optionalBool(p **bool) setting {
 	return setting{form: "boolean", set: func(d *decoder, v *hcl.Value) {
-		if d.want(v, hcl.Bool) {
+		if d.expectKind(v, hcl.Bool) {
 			*p = &v.True
 		}
 	}}
@@ -168,64 +168,64 @@ func optionalBool(p **bool) setting {
 // number stores a whole number. A number beyond a limit is not worth stopping
 // an agent for: there is a warning, and the limit is used. Instead of 0, where
 // that is too little, it is the default.
-func number(p *int, least, most int) setting {
-	return whole(p, func(d *decoder, v *hcl.Value, n int) {
-		if warning := store(p, n, least, most); warning != "" {
-			d.warn(v.At, "%s", warning)
+func number(p *int, lo, hi int) setting {
+	return integer(p, func(d *decoder, v *hcl.Value, n int) {
+		if warning := storeClamped(p, n, lo, hi); warning != "" {
+			d.warn(v.Offset, "%s", warning)
 		}
 	})
 }
 
-// store sets *p to n, or to what is used instead, and then returns a warning.
-func store(p *int, n, least, most int) (warning string) {
-	if n > 0 || least <= 0 || *p < least {
-		*p = min(max(n, least), most)
+// storeClamped sets *p to n, or to what is used instead, and then returns a warning.
+func storeClamped(p *int, n, lo, hi int) (warning string) {
+	if n > 0 || lo <= 0 || *p < lo {
+		*p = min(max(n, lo), hi)
 	}
 	if *p != n {
-		warning = fmt.Sprintf("%d is not between %d and %d, so %d is used", n, least, most, *p)
+		warning = fmt.Sprintf("%d is not between %d and %d, so %d is used", n, lo, hi, *p)
 	}
 	return warning
 }
 
-// exact stores a whole number for which no other can stand, such as a port.
-func exact(p *int, least, most int) setting {
-	return whole(p, func(d *decoder, v *hcl.Value, n int) {
-		if n < least || n > most {
-			d.fail(v.At, "expected a whole number from %d to %d, found %s", least, most, v.Text)
+// strictNumber stores a whole number for which no other can stand, such as a port.
+func strictNumber(p *int, lo, hi int) setting {
+	return integer(p, func(d *decoder, v *hcl.Value, n int) {
+		if n < lo || n > hi {
+			d.fail(v.Offset, "expected a whole number from %d to %d, found %s", lo, hi, v.Text)
 			return
 		}
 		*p = n
 	})
 }
 
-func whole(p *int, set func(*decoder, *hcl.Value, int)) setting {
+func integer(p *int, set func(*decoder, *hcl.Value, int)) setting {
 	return setting{form: "integer", field: p, set: func(d *decoder, v *hcl.Value) {
-		if !d.want(v, hcl.Number) {
+		if !d.expectKind(v, hcl.Number) {
 			return
 		}
-		const most = 1 << 53 // up to here, a float64 holds every whole number
+		const maxExact = 1 << 53 // up to here, a float64 holds every whole number
 		n, err := strconv.ParseFloat(v.Text, 64)
 		if err != nil || n != math.Trunc(n) {
-			d.fail(v.At, "expected a whole number, found %s", v.Text)
+			d.fail(v.Offset, "expected a whole number, found %s", v.Text)
 			return
 		}
-		set(d, v, int(min(max(n, -most), most)))
+		set(d, v, int(min(max(n, -maxExact), maxExact)))
 	}}
 }
 
 // rate stores a number of requests per second. A negative number means no limit.
 func rate(p *float64) setting {
 	return setting{form: "number", field: p, set: func(d *decoder, v *hcl.Value) {
-		if !d.want(v, hcl.Number) {
+		if !d.expectKind(v, hcl.Number) {
 			return
 		}
 		n, err := strconv.ParseFloat(v.Text, 64)
 		if err != nil {
-			d.fail(v.At, "expected a number a second, or -1 for no bound, found %s", v.Text)
+			d.fail(v.Offset, "expected a number a second, or -1 for no bound, found %s", v.Text)
 			return
 		}
 		if n == 0 {
-			d.warn(v.At, "0 would reject every request, so there is no limit")
+			d.warn(v.Offset, "0 would reject every request, so there is no limit")
 			n = -1
 		}
 		*p = n
@@ -245,28 +245,28 @@ func seconds(p *uint32) setting {
 func duration(p *time.Duration) setting {
 	return setting{form: "duration", field: p, set: func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.Number {
-			d.fail(v.At, "expected a duration with its unit, such as \"%ss\", found %v", v.Text, v)
+			d.fail(v.Offset, "expected a duration with its unit, such as \"%ss\", found %v", v.Text, v)
 			return
 		}
-		if !d.want(v, hcl.String) || v.Text == "" { // some clients send every key
+		if !d.expectKind(v, hcl.String) || v.Text == "" { // some clients send every key
 			return
 		}
 		t, err := time.ParseDuration(v.Text)
 		if err != nil {
-			d.fail(v.At, "expected a duration such as \"30s\" or \"5m\", found %q", v.Text)
+			d.fail(v.Offset, "expected a duration such as \"30s\" or \"5m\", found %q", v.Text)
 			return
 		}
 		if t < 0 {
-			d.warn(v.At, "%v is negative, so it counts as 0s", t)
+			d.warn(v.Offset, "%v is negative, so it counts as 0s", t)
 		}
 		*p = max(t, 0)
 	}}
 }
 
-// textList appends a list of strings.
-func textList(p *[]string) setting {
-	return each(setting{form: "string", set: func(d *decoder, v *hcl.Value) {
-		if isNull(v) || d.want(v, hcl.String) {
+// stringList appends a list of strings.
+func stringList(p *[]string) setting {
+	return listOf(setting{form: "string", set: func(d *decoder, v *hcl.Value) {
+		if isNull(v) || d.expectKind(v, hcl.String) {
 			*p = append(*p, v.Text)
 		}
 	}})
@@ -276,17 +276,17 @@ func textList(p *[]string) setting {
 // files have it in lists and in pairs, where it stands for an empty text.
 func isNull(v *hcl.Value) bool { return v.Kind == hcl.Null }
 
-// each sets each item of a list. An object may stand for a list of one.
-func each(item setting) setting {
+// listOf sets each item of a list. An object may stand for a list of one.
+func listOf(item setting) setting {
 	return setting{form: "list of " + item.form + "s", keys: item.keys, set: func(d *decoder, v *hcl.Value) {
 		if v.Block || v.Kind == hcl.Object && item.form == "object" {
-			v = &hcl.Value{Kind: hcl.List, At: v.At, Items: []*hcl.Value{v}}
+			v = &hcl.Value{Kind: hcl.List, Offset: v.Offset, Items: []*hcl.Value{v}}
 		}
-		if !d.want(v, hcl.List) {
+		if !d.expectKind(v, hcl.List) {
 			return
 		}
 		for i, value := range v.Items {
-			d.in(strconv.Itoa(i), func() { item.set(d, value) })
+			d.withKey(strconv.Itoa(i), func() { item.set(d, value) })
 		}
 	}}
 }
@@ -294,18 +294,18 @@ func each(item setting) setting {
 // pairs calls set for each member of an object with arbitrary keys.
 func pairs(form string, set func(d *decoder, key string, v *hcl.Value)) setting {
 	return setting{form: form, set: func(d *decoder, v *hcl.Value) {
-		if v = unwrapped(v); !d.want(v, hcl.Object) {
+		if v = mergeBlocks(v); !d.expectKind(v, hcl.Object) {
 			return
 		}
 		for _, m := range v.Members {
-			d.in(m.Key, func() { set(d, m.Key, m.Value) })
+			d.withKey(m.Key, func() { set(d, m.Key, m.Value) })
 		}
 	}}
 }
 
-func textPairs(p *map[string]string) setting {
+func stringMap(p *map[string]string) setting {
 	return pairs("pairs of strings", func(d *decoder, key string, v *hcl.Value) {
-		if isNull(v) || d.want(v, hcl.String) {
+		if isNull(v) || d.expectKind(v, hcl.String) {
 			if *p == nil {
 				*p = map[string]string{}
 			}
@@ -318,18 +318,18 @@ func textPairs(p *map[string]string) setting {
 // to what the function sets; it is nil where that has another form.
 func parsed(field any, set func(string) error) setting {
 	return setting{form: "string", field: field, set: func(d *decoder, v *hcl.Value) {
-		if d.want(v, hcl.String) {
+		if d.expectKind(v, hcl.String) {
 			if err := set(v.Text); err != nil {
-				d.fail(v.At, "%v", err)
+				d.fail(v.Offset, "%v", err)
 			}
 		}
 	}}
 }
 
 // unsupported warns that a key of Consul has no effect here.
-func unsupported(why string) setting {
-	return setting{vain: why, set: func(d *decoder, v *hcl.Value) { d.warn(v.At, "has no effect: %s", why) }}
+func unsupported(reason string) setting {
+	return setting{ignoredBecause: reason, set: func(d *decoder, v *hcl.Value) { d.warn(v.Offset, "has no effect: %s", reason) }}
 }
 
 // ignored is a key for behavior that is always on.
-var ignored = setting{vain: "this is always so", set: func(*decoder, *hcl.Value) {}}
+var ignored = setting{ignoredBecause: "this is always so", set: func(*decoder, *hcl.Value) {}}

@@ -18,16 +18,16 @@ import (
 // Package api reads the fields of services and checks, in files as in requests.
 // This file hands them over one at a time, so that an error has a position.
 
-// serviceRead is a service as a file has it.
-type serviceRead struct {
-	def    api.ServiceDefinition
-	token  string
-	checks []checkRead // parallel to def.Checks
-	more   []checkRead // those of "checks", which follow those of "check"
+// parsedService is a service as a file has it.
+type parsedService struct {
+	def         api.ServiceDefinition
+	token       string
+	checks      []parsedCheck // parallel to def.Checks
+	extraChecks []parsedCheck // those of "checks", which follow those of "check"
 }
 
-// checkRead is a check as a file has it.
-type checkRead struct {
+// parsedCheck is a check as a file has it.
+type parsedCheck struct {
 	def   api.CheckDefinition
 	token string
 	err   error // why it cannot be used
@@ -42,11 +42,11 @@ func (t table) describeAs(s setting, keys string) table {
 	return t
 }
 
-func serviceKeys(r *serviceRead) table {
-	into := func(list *[]checkRead) setting {
+func serviceKeys(r *parsedService) table {
+	appendTo := func(list *[]parsedCheck) setting {
 		return setting{form: "object", set: func(d *decoder, v *hcl.Value) {
 			if v.Kind == hcl.Object && isBlank(v) || isNull(v) {
-				d.warn(v.At, "is empty, so it checks nothing")
+				d.warn(v.Offset, "is empty, so it checks nothing")
 			} else if c, ok := readCheck(d, v); ok {
 				*list = append(*list, c)
 			}
@@ -59,8 +59,8 @@ func serviceKeys(r *serviceRead) table {
 		"weights":             {form: "object", keys: table{}.describeAs(setting{form: "integer"}, "passing warning")},
 		"tagged_addresses":    {form: "pairs of addresses"},
 		"enable_tag_override": {form: "boolean"},
-		"check":               oneOrMore(into(&r.checks)),
-		"checks":              each(into(&r.more)),
+		"check":               oneOrMore(appendTo(&r.checks)),
+		"checks":              listOf(appendTo(&r.extraChecks)),
 		"token":               secret(text(&r.token)),
 		"socket_path":         unsupported("a service has an address and a port here"),
 		"ports":               unsupported("a service has one port here"),
@@ -69,13 +69,13 @@ func serviceKeys(r *serviceRead) table {
 		describeAs(unsupported(noMesh), "connect proxy proxy_destination native")
 }
 
-func checkKeys(r *checkRead) table {
+func checkKeys(r *parsedCheck) table {
 	const noOSService = "os_service checks are not here: use args with the command that asks the system"
 	return table{
 		"header":     secret(setting{form: "pairs of lists"}),
 		"token":      secret(text(&r.token)),
 		"proxy_http": unsupported(noMesh),
-		"os_service": {vain: noOSService, set: func(_ *decoder, v *hcl.Value) {
+		"os_service": {ignoredBecause: noOSService, set: func(_ *decoder, v *hcl.Value) {
 			if v.True || v.Kind != hcl.Bool && !isBlank(v) { // some clients send every key
 				r.err = errors.New(noOSService)
 			}
@@ -90,39 +90,39 @@ func checkKeys(r *checkRead) table {
 		describeAs(unsupported(noTenant), "namespace partition")
 }
 
-func readService(d *decoder, v *hcl.Value) (r serviceRead, ok bool) {
-	joinChecks(unwrapped(v))
-	if slices.ContainsFunc(unwrapped(v).Members, func(m hcl.Member) bool { return folded(m.Key) == "weights" }) {
+func readService(d *decoder, v *hcl.Value) (r parsedService, ok bool) {
+	mergeCheckLists(mergeBlocks(v))
+	if slices.ContainsFunc(mergeBlocks(v).Members, func(m hcl.Member) bool { return foldKey(m.Key) == "weights" }) {
 		r.def.Weights = &catalog.Weights{Passing: 1, Warning: 1} // as in Consul, a file may set only one of them
 	}
 	ok = d.definition(v, &r.def, serviceKeys(&r))
-	r.checks = append(r.checks, r.more...)
+	r.checks = append(r.checks, r.extraChecks...)
 	for _, c := range r.checks {
 		r.def.Checks = append(r.def.Checks, c.def)
 	}
 	return r, ok
 }
 
-// joinChecks joins the lists of checks that a service assigns to the same key. If
+// mergeCheckLists joins the lists of checks that a service assigns to the same key. If
 // only the last counted, the service would look healthy without the others.
-func joinChecks(service *hcl.Value) {
+func mergeCheckLists(service *hcl.Value) {
 	first := map[string]*hcl.Value{}
 	service.Members = slices.DeleteFunc(service.Members, func(m hcl.Member) bool {
-		key := folded(m.Key)
+		key := foldKey(m.Key)
 		if m.Value.Kind != hcl.List || key != "check" && key != "checks" {
 			return false
 		}
-		list, again := first[key]
-		if again {
+		list, seen := first[key]
+		if seen {
 			list.Items = append(list.Items, m.Value.Items...)
 		} else {
 			first[key] = m.Value
 		}
-		return again
+		return seen
 	})
 }
 
-func readCheck(d *decoder, v *hcl.Value) (r checkRead, ok bool) {
+func readCheck(d *decoder, v *hcl.Value) (r parsedCheck, ok bool) {
 	ok = d.definition(v, &r.def, checkKeys(&r))
 	return r, ok
 }
@@ -130,22 +130,22 @@ func readCheck(d *decoder, v *hcl.Value) (r checkRead, ok bool) {
 // definition reads an object into def, and reports whether that worked. def gets
 // each field that it knows, unless the table has a setter for it.
 func (d *decoder) definition(v *hcl.Value, def json.Unmarshaler, t table) bool {
-	for _, m := range unwrapped(v).Members {
+	for _, m := range mergeBlocks(v).Members {
 		key, listed := t.find(m.Key)
 		if !listed && setField(def, m.Key, &hcl.Value{}) == nil { // null changes nothing
 			key, t[m.Key] = m.Key, setting{secret: true}
 		}
-		if s, ok := t[key]; ok && (s.set == nil || d.forAPI && s.vain != "") {
+		if s, ok := t[key]; ok && (s.set == nil || d.forAPI && s.ignoredBecause != "") {
 			s.set = func(d *decoder, v *hcl.Value) {
 				if s.form == "object" || strings.HasPrefix(s.form, "pairs") {
-					if v = unwrapped(v); v.Kind == hcl.List && isBlank(v) { // any number of blocks, even none
+					if v = mergeBlocks(v); v.Kind == hcl.List && isBlank(v) { // any number of blocks, even none
 						return
 					}
 				}
 				if n, _ := strconv.ParseFloat(v.Text, 64); s.form == "duration" && v.Kind == hcl.Number && n != 0 && n < 1e6 && !d.forAPI {
-					d.fail(v.At, "expected a duration with its unit, such as \"%ss\", found %v", v.Text, v)
+					d.fail(v.Offset, "expected a duration with its unit, such as \"%ss\", found %v", v.Text, v)
 				} else if err := setField(def, key, v); err != nil {
-					d.fail(v.At, "%s", strings.TrimPrefix(err.Error(), key+": "))
+					d.fail(v.Offset, "%s", strings.TrimPrefix(err.Error(), key+": "))
 				}
 			}
 			t[key] = s
@@ -166,7 +166,7 @@ func setField(def json.Unmarshaler, key string, v *hcl.Value) error {
 
 // ReadServices returns the services of a file, to be sent to an agent, and whether
 // the file has checks outside of services. It ignores the other settings.
-func ReadServices(name string) (services []api.ServiceDefinition, checks bool, warnings []string, err error) {
+func ReadServices(name string) (services []api.ServiceDefinition, hasChecks bool, warnings []string, err error) {
 	text, err := textfile.Read(name)
 	if err != nil {
 		return nil, false, nil, err
@@ -180,20 +180,20 @@ func ReadServices(name string) (services []api.ServiceDefinition, checks bool, w
 		r, _ := readService(d, v)
 		services = append(services, r.def)
 	}})
-	for _, m := range unwrapped(tree).Members {
-		key := folded(m.Key)
-		switch meant := spelling.Within(2, key, []string{"service", "services"}, nil); {
+	for _, m := range mergeBlocks(tree).Members {
+		key := foldKey(m.Key)
+		switch suggestion := spelling.Within(2, key, []string{"service", "services"}, nil); {
 		case isNull(m.Value):
 		case key == "service" || key == "services":
-			d.in(m.Key, func() { read.set(d, m.Value) })
+			d.withKey(m.Key, func() { read.set(d, m.Value) })
 		case key == "check" || key == "checks":
-			checks = true
-		case meant != "":
-			d.fail(m.At, "unknown key %q, did you mean %q?", m.Key, meant)
+			hasChecks = true
+		case suggestion != "":
+			d.fail(m.Offset, "unknown key %q, did you mean %q?", m.Key, suggestion)
 		}
 	}
 	for _, w := range d.warnings {
 		warnings = append(warnings, redact.Text(w))
 	}
-	return services, checks, warnings, errors.Join(d.errs...)
+	return services, hasChecks, warnings, errors.Join(d.errs...)
 }

@@ -13,18 +13,18 @@ import (
 // service reads the value of "service", or one of "services". A value that does
 // not match the schema is an error. One that matches but cannot be used gets a
 // placeholder, so that the agent starts and reports it.
-func (c *draft) service(d *decoder, v *hcl.Value) {
+func (c *builder) service(d *decoder, v *hcl.Value) {
 	r, ok := readService(d, v)
 	if !ok {
 		return
 	}
 	if cmp.Or(r.def.ID, r.def.Name) == "consul" {
-		d.warn(v.At, "the service \"consul\" is left out: the servers register themselves under this ID")
+		d.warn(v.Offset, "the service \"consul\" is left out: the servers register themselves under this ID")
 		return
 	}
 	def, warnings, err := definition.Service(r.def, local.FromFile)
 	for _, w := range warnings {
-		d.warn(v.At, "%s", w)
+		d.warn(v.Offset, "%s", w)
 	}
 	def.Token = r.token
 	for i, k := range r.checks {
@@ -33,11 +33,11 @@ func (c *draft) service(d *decoder, v *hcl.Value) {
 		}
 	}
 	if err != nil {
-		def = def.Unusable(redact.Text(d.warning(v.At, "%v", err)))
+		def = def.Unusable(redact.Text(d.formatWarning(v.Offset, "%v", err)))
 	}
 	for i, o := range c.Definitions.Services {
 		if o.Spec.ID == def.Spec.ID && o.Spec.ID != "" {
-			d.warn(v.At, "service %q was defined before, and only this definition counts; give one of them another id to have both", def.Spec.ID)
+			d.warn(v.Offset, "service %q was defined before, and only this definition counts; give one of them another id to have both", def.Spec.ID)
 			c.Definitions.Services = slices.Delete(c.Definitions.Services, i, i+1)
 			break
 		}
@@ -49,36 +49,36 @@ func (c *draft) service(d *decoder, v *hcl.Value) {
 }
 
 // check reads the value of "check", or one of "checks".
-func (c *draft) check(d *decoder, v *hcl.Value) {
+func (c *builder) check(d *decoder, v *hcl.Value) {
 	r, ok := readCheck(d, v)
 	if !ok {
 		return
 	}
 	def, warnings, err := definition.Check(r.def, local.FromFile)
 	for _, w := range warnings {
-		d.warn(v.At, "%s", w)
+		d.warn(v.Offset, "%s", w)
 	}
 	def.Token = r.token
 	if err = cmp.Or(r.err, err); err != nil {
-		def = def.Unusable(redact.Text(d.warning(v.At, "%v", err)))
+		def = def.Unusable(redact.Text(d.formatWarning(v.Offset, "%v", err)))
 	}
 	c.dropCheck(d, v, def.ID)
 	c.Definitions.Checks = append(c.Definitions.Checks, def)
 	if def.ServiceID != "" {
-		c.needs = append(c.needs, need{def.ServiceID, d.warning(v.At,
+		c.serviceRefs = append(c.serviceRefs, serviceRef{def.ServiceID, d.formatWarning(v.Offset,
 			"check %q is of service %q, which is in no file: it is left out unless that service is registered over HTTP", def.ID, def.ServiceID)})
 	}
 }
 
-// need is the service of a check that is defined outside of the service. The
+// serviceRef is the service of a check that is defined outside of the service. The
 // service may be in a file that has not been read yet.
-type need struct{ service, warning string }
+type serviceRef struct{ service, warning string }
 
 // missingServiceWarnings returns a warning for each check whose service is in
 // no file.
-func (c *draft) missingServiceWarnings() []string {
+func (c *builder) missingServiceWarnings() []string {
 	var out []string
-	for _, n := range c.needs {
+	for _, n := range c.serviceRefs {
 		if !slices.ContainsFunc(c.Definitions.Services, func(s local.Service) bool { return s.Spec.ID == n.service }) {
 			out = append(out, n.warning)
 		}
@@ -88,13 +88,13 @@ func (c *draft) missingServiceWarnings() []string {
 
 // dropCheck removes the definition of a check, inside or outside of a service,
 // that another one replaces.
-func (c *draft) dropCheck(d *decoder, v *hcl.Value, id string) {
+func (c *builder) dropCheck(d *decoder, v *hcl.Value, id string) {
 	drop := func(list []local.Check) []local.Check {
 		i := slices.IndexFunc(list, func(k local.Check) bool { return k.ID == id })
 		if i < 0 {
 			return list
 		}
-		d.warn(v.At, "check %q was defined before, and only this definition counts; give one of them another id to have both", id)
+		d.warn(v.Offset, "check %q was defined before, and only this definition counts; give one of them another id to have both", id)
 		return slices.Delete(list, i, i+1)
 	}
 	c.Definitions.Checks = drop(c.Definitions.Checks)

@@ -20,7 +20,7 @@ import (
 
 // finish sets what depends on several settings or on the machine, and checks
 // the whole configuration.
-func (c *draft) finish(env Environment) ([]string, error) {
+func (c *builder) finish(env Environment) ([]string, error) {
 	var warnings []string
 	steps := []func(Environment) ([]string, error){
 		c.finishTemplates, c.finishDurations, c.finishDataDir, c.finishRole, c.finishNode, c.finishAddresses, c.finishJoin, c.finishEncrypt, c.finishGossip, c.finishDNS, c.finishTLS, c.finishHTTPS, c.finishPorts, c.finishACL,
@@ -52,18 +52,18 @@ func (c *draft) finish(env Environment) ([]string, error) {
 
 // finishDurations replaces 0 where an agent cannot work with it. Consul starts
 // with 0 in all these settings.
-func (c *draft) finishDurations(Environment) (warnings []string, err error) {
-	replace := func(key string, p *time.Duration, with time.Duration) {
+func (c *builder) finishDurations(Environment) (warnings []string, err error) {
+	replace := func(key string, p *time.Duration, fallback time.Duration) {
 		if *p == 0 {
-			*p = with
-			warnings = append(warnings, fmt.Sprintf("%s must be positive, so %v is used", key, with))
+			*p = fallback
+			warnings = append(warnings, fmt.Sprintf("%s must be positive, so %v is used", key, fallback))
 		}
 	}
 	d := defaults()
-	gossip := func(key string, g *Gossip, usual Gossip) {
-		replace(key+".gossip_interval", &g.Interval, usual.Interval)
-		replace(key+".probe_interval", &g.ProbeInterval, usual.ProbeInterval)
-		replace(key+".probe_timeout", &g.ProbeTimeout, usual.ProbeTimeout)
+	gossip := func(key string, g *Gossip, def Gossip) {
+		replace(key+".gossip_interval", &g.Interval, def.Interval)
+		replace(key+".probe_interval", &g.ProbeInterval, def.ProbeInterval)
+		replace(key+".probe_timeout", &g.ProbeTimeout, def.ProbeTimeout)
 	}
 	gossip("gossip_lan", &c.GossipLAN, d.GossipLAN)
 	gossip("gossip_wan", &c.GossipWAN, d.GossipWAN)
@@ -77,7 +77,7 @@ func (c *draft) finishDurations(Environment) (warnings []string, err error) {
 	return warnings, nil
 }
 
-func (c *draft) finishRole(Environment) (warnings []string, err error) {
+func (c *builder) finishRole(Environment) (warnings []string, err error) {
 	s := &c.Server
 	if c.Storage.Memory && !s.Enabled { // -dev -server=false is a client in memory
 		c.bootstrap = false
@@ -111,7 +111,7 @@ var (
 	metaKey        = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,128}$`)
 )
 
-func (c *draft) finishNode(env Environment) (warnings []string, err error) {
+func (c *builder) finishNode(env Environment) (warnings []string, err error) {
 	n := &c.Node
 	if n.Name == "" {
 		if n.Name, err = env.Hostname(); err != nil {
@@ -136,23 +136,23 @@ func (c *draft) finishNode(env Environment) (warnings []string, err error) {
 			return nil, fmt.Errorf("node_meta %q is not usable: a key has up to 128 letters, digits, '-' and '_' and does not begin with \"consul-\", a value up to %d bytes", key, catalog.MaxName)
 		}
 	}
-	if !local.DNSLabel(n.Name) {
+	if !local.IsDNSLabel(n.Name) {
 		warnings = append(warnings, fmt.Sprintf("node_name %q is no DNS label (letters, digits and '-'), so some resolvers cannot find the node", n.Name))
 	}
 	return warnings, nil
 }
 
-func (c *draft) finishJoin(Environment) (warnings []string, err error) {
+func (c *builder) finishJoin(Environment) (warnings []string, err error) {
 	for _, list := range []*[]string{&c.Join.LAN, &c.Join.WAN} {
 		var hosts []string
 		for _, s := range *list {
 			switch {
 			case strings.Contains(s, "provider="):
-				warnings = append(warnings, fmt.Sprintf("retry_join %q is left out: discovery through a cloud provider is not here; give an address or a name", joinText(s)))
+				warnings = append(warnings, fmt.Sprintf("retry_join %q is left out: discovery through a cloud provider is not here; give an address or a name", redactJoin(s)))
 			case s == "":
 				warnings = append(warnings, "an empty address in retry_join is left out")
 			case strings.ContainsAny(s, " \t\n/{"):
-				return nil, fmt.Errorf("retry_join %q is no host or host:port", joinText(s))
+				return nil, fmt.Errorf("retry_join %q is no host or host:port", redactJoin(s))
 			default:
 				hosts = append(hosts, s)
 			}
@@ -167,7 +167,7 @@ func (c *draft) finishJoin(Environment) (warnings []string, err error) {
 
 // finishEncrypt parses the encryption key. Its messages do not contain any part
 // of the key.
-func (c *draft) finishEncrypt(Environment) (warnings []string, err error) {
+func (c *builder) finishEncrypt(Environment) (warnings []string, err error) {
 	e := &c.Encrypt
 	if c.encrypt == "" {
 		return nil, nil
@@ -181,7 +181,7 @@ func (c *draft) finishEncrypt(Environment) (warnings []string, err error) {
 	return warnings, nil
 }
 
-func (c *draft) finishGossip(Environment) (warnings []string, err error) {
+func (c *builder) finishGossip(Environment) (warnings []string, err error) {
 	for _, g := range []struct {
 		key string
 		*Gossip
@@ -194,7 +194,7 @@ func (c *draft) finishGossip(Environment) (warnings []string, err error) {
 	return warnings, nil
 }
 
-func (c *draft) finishDNS(env Environment) ([]string, error) {
+func (c *builder) finishDNS(env Environment) ([]string, error) {
 	d := &c.DNS
 	d.Domain = strings.ToLower(strings.Trim(d.Domain, ".")) + "."
 	if d.AltDomain != "" {
@@ -213,7 +213,7 @@ func (c *draft) finishDNS(env Environment) ([]string, error) {
 			host, port = strings.Trim(s, "[]"), "53"
 		}
 		if hostName.MatchString(host) && env.LookupHost != nil {
-			if env.Elsewhere {
+			if env.OtherMachine {
 				continue
 			}
 			found, err := env.LookupHost(host)
@@ -237,7 +237,7 @@ func (c *draft) finishDNS(env Environment) ([]string, error) {
 var hostName = regexp.MustCompile(`^[\w.-]*[A-Za-z][\w.-]*$`)
 
 // scriptWarnings returns a warning for each script check that will not run.
-func (c *draft) scriptWarnings() []string {
+func (c *builder) scriptWarnings() []string {
 	if c.Checks.Scripts || c.Checks.LocalScripts {
 		return nil
 	}
@@ -247,7 +247,7 @@ func (c *draft) scriptWarnings() []string {
 	}
 	var out []string
 	for _, k := range all {
-		if k.Probe.Kind.Runs() {
+		if k.Probe.Kind.RunsCommand() {
 			out = append(out, fmt.Sprintf("check %q runs a script and stays critical: script checks need -enable-local-script-checks", k.ID))
 		}
 	}

@@ -18,9 +18,9 @@ import (
 	"praetor/kv"
 )
 
-// draft is an unfinished configuration. Its own fields are settings that can be
+// builder is an unfinished configuration. Its own fields are settings that can be
 // interpreted only when all files and flags have been read.
-type draft struct {
+type builder struct {
 	Config
 	bind, advertise, advertiseWAN string
 	families                      struct{ lan4, lan6, wan4, wan6 string } // more addresses to advertise
@@ -28,29 +28,29 @@ type draft struct {
 	allowedLAN, allowedWAN        []string
 	client                        string
 	httpAddr, dnsAddr             string
-	tls                           tlsDraft
+	tls                           tlsBuilder
 	recursors                     []string
 	encrypt                       string // not parsed where it is read: an error would repeat it
 	bootstrap                     bool
 	multiplier                    int   // for the Raft timeouts
 	leaveOnTerminate              *bool // nil if it is not given
 	skipLeaveOnInterrupt          *bool
-	needs                         []need   // of checks outside of their services
-	warnings                      []string // about flags
-	clashes                       []string // configuration files with the name of a state file
-	allowUnprotected              bool     // start although default_policy deny has no effect
+	serviceRefs                   []serviceRef // of checks outside of their services
+	warnings                      []string     // about flags
+	stateNameClashes              []string     // configuration files with the name of a state file
+	allowUnprotected              bool         // start although default_policy deny has no effect
 	syslog                        bool
-	uiGiven                       []string // the keys of ui_config that a file has set
+	uiKeysSet                     []string // the keys of ui_config that a file has set
 	facility                      string
-	acl                           aclDraft
+	acl                           aclBuilder
 }
 
 // keys is the schema of a configuration file.
-func (c *draft) keys() table {
+func (c *builder) keys() table {
 	t := table{
 		"node_name":  text(&c.Node.Name),
 		"node_id":    text(&c.Node.ID),
-		"node_meta":  textPairs(&c.Node.Meta),
+		"node_meta":  stringMap(&c.Node.Meta),
 		"datacenter": text(&c.Node.Datacenter),
 
 		"disable_coordinates": boolean(&c.Node.NoCoordinates),
@@ -59,7 +59,7 @@ func (c *draft) keys() table {
 		"pid_file":         text(&c.Storage.PIDFile),
 		"server":           boolean(&c.Server.Enabled),
 		"bootstrap":        boolean(&c.bootstrap),
-		"bootstrap_expect": exact(&c.Server.Expect, 0, 99),
+		"bootstrap_expect": strictNumber(&c.Server.Expect, 0, 99),
 
 		"bind_addr":               text(&c.bind),
 		"advertise_addr":          text(&c.advertise),
@@ -96,8 +96,8 @@ func (c *draft) keys() table {
 		"limits":          object(c.limitKeys()),
 		"session_ttl_min": duration(&c.Limits.SessionTTLMin),
 		"telemetry":       object(c.telemetryKeys()),
-		"ui":              c.oldUI("enabled"),
-		"ui_dir":          c.oldUI("dir"), "ui_content_path": c.oldUI("content_path"),
+		"ui":              c.legacyUI("enabled"),
+		"ui_dir":          c.legacyUI("dir"), "ui_content_path": c.legacyUI("content_path"),
 		"ui_config":           object(c.uiKeys()),
 		"http_config":         object(c.httpKeys()),
 		"enable_debug":        boolean(&c.HTTP.Debug),
@@ -106,7 +106,7 @@ func (c *draft) keys() table {
 		"domain":     text(&c.DNS.Domain),
 		"alt_domain": text(&c.DNS.AltDomain),
 		"recursor":   parsed(nil, func(s string) error { c.recursors = append(c.recursors, s); return nil }),
-		"recursors":  textList(&c.recursors),
+		"recursors":  stringList(&c.recursors),
 		"dns_config": object(c.dnsKeys()),
 
 		"allow_unprotected": boolean(&c.allowUnprotected),
@@ -128,16 +128,16 @@ func (c *draft) keys() table {
 
 // definitionKeys has what may be in a file many times. Each service and check is
 // read on its own, so the keys inside of them are here for [Keys] only.
-func (c *draft) definitionKeys() table {
-	check := setting{form: "object", keys: checkKeys(new(checkRead)), set: c.check}
-	service := setting{form: "object", keys: serviceKeys(new(serviceRead)), set: c.service}
+func (c *builder) definitionKeys() table {
+	check := setting{form: "object", keys: checkKeys(new(parsedCheck)), set: c.check}
+	service := setting{form: "object", keys: serviceKeys(new(parsedService)), set: c.service}
 	watch := newWatch()
 	return table{
 		"service":  oneOrMore(service),
-		"services": each(service),
+		"services": listOf(service),
 		"check":    oneOrMore(check),
-		"checks":   each(check),
-		"watches":  each(setting{form: "object", keys: watchKeys(&watch), set: c.watch}),
+		"checks":   listOf(check),
+		"watches":  listOf(setting{form: "object", keys: watchKeys(&watch), set: c.watch}),
 	}
 }
 
@@ -151,12 +151,12 @@ func (t table) addUnsupported() {
 	}
 }
 
-func (c *draft) joinKeys() table {
+func (c *builder) joinKeys() table {
 	return table{
-		"start_join":         textList(&c.Join.LAN),
-		"retry_join":         textList(&c.Join.LAN),
-		"start_join_wan":     textList(&c.Join.WAN),
-		"retry_join_wan":     textList(&c.Join.WAN),
+		"start_join":         stringList(&c.Join.LAN),
+		"retry_join":         stringList(&c.Join.LAN),
+		"start_join_wan":     stringList(&c.Join.WAN),
+		"retry_join_wan":     stringList(&c.Join.WAN),
 		"retry_interval":     duration(&c.Join.Interval),
 		"retry_max":          number(&c.Join.Max, 0, 1<<31-1),
 		"retry_interval_wan": duration(&c.Join.IntervalWAN),
@@ -164,14 +164,14 @@ func (c *draft) joinKeys() table {
 
 		"serf_lan":               text(&c.serfLAN),
 		"serf_wan":               text(&c.serfWAN),
-		"serf_lan_allowed_cidrs": textList(&c.allowedLAN),
-		"serf_wan_allowed_cidrs": textList(&c.allowedWAN),
+		"serf_lan_allowed_cidrs": stringList(&c.allowedLAN),
+		"serf_wan_allowed_cidrs": stringList(&c.allowedWAN),
 		"reconnect_timeout":      duration(&c.Join.ForgetLAN),
 		"reconnect_timeout_wan":  duration(&c.Join.ForgetWAN),
 	}
 }
 
-func (c *draft) logKeys() table {
+func (c *builder) logKeys() table {
 	return table{
 		"log_level": unlessBlank(parsed(&c.Log.Level, c.setLogLevel)),
 		"log_json":  boolean(&c.Log.JSON),
@@ -186,16 +186,16 @@ func (c *draft) logKeys() table {
 	}
 }
 
-func (c *draft) addressKeys() table {
+func (c *builder) addressKeys() table {
 	return table{
 		"http": text(&c.httpAddr), "dns": text(&c.dnsAddr),
 		"https": text(&c.tls.address), "grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the old RPC protocol is gone, use HTTP"),
 	}
 }
 
-func (c *draft) portKeys() table {
+func (c *builder) portKeys() table {
 	return table{
-		"server": exact(&c.Ports.Server, -1, 65535), "serf_lan": exact(&c.Ports.SerfLAN, -1, 65535), "serf_wan": port(&c.Ports.SerfWAN),
+		"server": strictNumber(&c.Ports.Server, -1, 65535), "serf_lan": strictNumber(&c.Ports.SerfLAN, -1, 65535), "serf_wan": port(&c.Ports.SerfWAN),
 		"http": port(&c.Ports.HTTP), "https": port(&c.Ports.HTTPS), "dns": port(&c.Ports.DNS),
 		"grpc": unsupported(noGRPC), "grpc_tls": unsupported(noGRPC), "rpc": unsupported("the old RPC protocol is gone, use HTTP"),
 		"sidecar_min_port": unsupported(noMesh), "sidecar_max_port": unsupported(noMesh),
@@ -212,7 +212,7 @@ func gossipKeys(g *Gossip) table {
 	}
 }
 
-func (c *draft) performanceKeys() table {
+func (c *builder) performanceKeys() table {
 	return table{
 		"raft_multiplier":         number(&c.multiplier, 1, 10),
 		"rpc_hold_timeout":        duration(&c.Raft.LeaderWait),
@@ -222,7 +222,7 @@ func (c *draft) performanceKeys() table {
 	}
 }
 
-func (c *draft) limitKeys() table {
+func (c *builder) limitKeys() table {
 	t := table{
 		"http_max_conns_per_client": number(&c.Limits.HTTPConns, 0, 1<<20),
 		"http_max_blocking_queries": number(&c.Limits.Blocking, 1, 1<<20),
@@ -247,7 +247,7 @@ func (c *draft) limitKeys() table {
 // must fit into one log entry.
 const maxTxnBody = 1 << 20
 
-func (c *draft) setRateMode(s string) error {
+func (c *builder) setRateMode(s string) error {
 	switch s {
 	case "disabled", "permissive", "enforcing":
 		c.Limits.Rate.Mode = s
@@ -256,7 +256,7 @@ func (c *draft) setRateMode(s string) error {
 	return fmt.Errorf("%q is none of \"disabled\", \"permissive\" and \"enforcing\"", s)
 }
 
-func (c *draft) socketKeys() table {
+func (c *builder) socketKeys() table {
 	return table{
 		"user": text(&c.Sockets.User), "group": text(&c.Sockets.Group),
 		"mode": unlessBlank(parsed(nil, func(s string) error {
@@ -270,7 +270,7 @@ func (c *draft) socketKeys() table {
 	}
 }
 
-func (c *draft) telemetryKeys() table {
+func (c *builder) telemetryKeys() table {
 	t := table{
 		"statsd_address":   text(&c.Statsd.Address),
 		"dogstatsd_addr":   parsed(nil, func(s string) error { c.Statsd.Address, c.Statsd.Tags = s, s != ""; return nil }),
@@ -290,31 +290,31 @@ func (c *draft) telemetryKeys() table {
 	return t
 }
 
-// pageKeys are the keys of ui_config that also have an old, flat name.
-func (c *draft) pageKeys() table {
+// aliasedUIKeys are the keys of ui_config that also have an old, flat name.
+func (c *builder) aliasedUIKeys() table {
 	return table{"enabled": boolean(&c.HTTP.UI.Enabled), "dir": unlessBlank(parsed(&c.HTTP.UI.Dir, c.setUIDir)), "content_path": unlessBlank(parsed(&c.HTTP.UI.Path, c.setUIPath))}
 }
 
-// oldUI is the old name of a key of ui_config. The new name takes precedence,
+// legacyUI is the old name of a key of ui_config. The new name takes precedence,
 // whichever comes first.
-func (c *draft) oldUI(key string) setting {
-	s := c.pageKeys()[key]
+func (c *builder) legacyUI(key string) setting {
+	s := c.aliasedUIKeys()[key]
 	set := s.set
 	s.set = func(d *decoder, v *hcl.Value) {
-		if !slices.Contains(c.uiGiven, key) {
+		if !slices.Contains(c.uiKeysSet, key) {
 			set(d, v)
 		}
 	}
 	return s
 }
 
-func (c *draft) uiKeys() table {
+func (c *builder) uiKeys() table {
 	t := table{}
-	for key, s := range c.pageKeys() {
+	for key, s := range c.aliasedUIKeys() {
 		set := s.set
 		s.set = func(d *decoder, v *hcl.Value) {
 			if !isBlank(v) {
-				c.uiGiven = append(c.uiGiven, key)
+				c.uiKeysSet = append(c.uiKeysSet, key)
 			}
 			set(d, v)
 		}
@@ -327,7 +327,7 @@ func (c *draft) uiKeys() table {
 }
 
 // setUIDir turns the page on: nobody names a folder for one that is off.
-func (c *draft) setUIDir(dir string) error {
+func (c *builder) setUIDir(dir string) error {
 	c.HTTP.UI.Dir, c.HTTP.UI.Enabled = dir, true
 	return nil
 }
@@ -335,7 +335,7 @@ func (c *draft) setUIDir(dir string) error {
 // uiPath is what Consul allows.
 var uiPath = regexp.MustCompile(`^[-A-Za-z0-9_/]+$`)
 
-func (c *draft) setUIPath(path string) error {
+func (c *builder) setUIPath(path string) error {
 	if !uiPath.MatchString(path) {
 		return fmt.Errorf("%q has other characters than letters, digits, '-', '_' and '/'", path)
 	}
@@ -347,20 +347,20 @@ func (c *draft) setUIPath(path string) error {
 	return nil
 }
 
-func (c *draft) httpKeys() table {
+func (c *builder) httpKeys() table {
 	return table{
-		"response_headers":      secret(textPairs(&c.HTTP.Headers)),
-		"block_endpoints":       each(parsed(nil, c.addBlocked)),
-		"allow_write_http_from": each(parsed(nil, c.addWriter)),
+		"response_headers":      secret(stringMap(&c.HTTP.Headers)),
+		"block_endpoints":       listOf(parsed(nil, c.addBlocked)),
+		"allow_write_http_from": listOf(parsed(nil, c.addWriteNetwork)),
 		"use_cache":             boolean(&c.HTTP.UseCache),
 		"max_header_bytes":      number(&c.HTTP.MaxHeader, 4<<10, 16<<20),
 
-		"read_timeout": unsupported(fixed), "read_header_timeout": unsupported(fixed),
-		"write_timeout": unsupported(fixed), "idle_timeout": unsupported(fixed),
+		"read_timeout": unsupported(notConfigurable), "read_header_timeout": unsupported(notConfigurable),
+		"write_timeout": unsupported(notConfigurable), "idle_timeout": unsupported(notConfigurable),
 	}
 }
 
-func (c *draft) addBlocked(s string) error {
+func (c *builder) addBlocked(s string) error {
 	if s != "" && strings.HasPrefix("/v1/", s) {
 		s = "/v1/"
 	}
@@ -371,7 +371,7 @@ func (c *draft) addBlocked(s string) error {
 	return nil
 }
 
-func (c *draft) addWriter(s string) error {
+func (c *builder) addWriteNetwork(s string) error {
 	p, err := netip.ParsePrefix(strings.TrimSpace(s))
 	if err != nil {
 		return fmt.Errorf("%q is no network such as \"10.0.0.0/8\"", s)
@@ -380,7 +380,7 @@ func (c *draft) addWriter(s string) error {
 	return nil
 }
 
-func (c *draft) dnsKeys() table {
+func (c *builder) dnsKeys() table {
 	d := &c.DNS
 	return table{
 		"node_ttl":                        duration(&d.NodeTTL),
@@ -390,7 +390,7 @@ func (c *draft) dnsKeys() table {
 		"max_stale":                       duration(&d.MaxStale),
 		"enable_truncate":                 truncate(d),
 		"udp_answer_limit":                number(&d.UDPLimit, 0, 1<<31-1),
-		"a_record_limit":                  number(&d.MostAddresses, 0, 1<<31-1),
+		"a_record_limit":                  number(&d.MaxAddresses, 0, 1<<31-1),
 		"enable_additional_node_meta_txt": boolean(&d.NodeMetaTXT),
 		"recursor_strategy":               unlessBlank(parsed(nil, c.setStrategy)),
 		"recursor_timeout":                duration(&d.Recursors.Timeout),
@@ -406,13 +406,13 @@ func (c *draft) dnsKeys() table {
 // is on for those that can use TCP.
 func truncate(c *DNS) setting {
 	return setting{form: "boolean", set: func(d *decoder, v *hcl.Value) {
-		if d.want(v, hcl.Bool) {
+		if d.expectKind(v, hcl.Bool) {
 			c.Truncate, c.OfferTCP = v.True, false
 		}
 	}}
 }
 
-func (c *draft) serviceTTL(d *decoder, name string, v *hcl.Value) {
+func (c *builder) serviceTTL(d *decoder, name string, v *hcl.Value) {
 	var ttl time.Duration
 	duration(&ttl).set(d, v)
 	if c.DNS.ServiceTTL == nil {
@@ -421,7 +421,7 @@ func (c *draft) serviceTTL(d *decoder, name string, v *hcl.Value) {
 	c.DNS.ServiceTTL[name] = ttl
 }
 
-func (c *draft) setStrategy(s string) error {
+func (c *builder) setStrategy(s string) error {
 	if s != "sequential" && s != "random" {
 		return fmt.Errorf("%q is neither \"sequential\" nor \"random\"", s)
 	}
@@ -438,7 +438,7 @@ var levels = map[string]slog.Level{
 // facilities are the names of those of syslog(3).
 var facilities = regexp.MustCompile(`^(AUTH|AUTHPRIV|CRON|DAEMON|FTP|KERN|LPR|MAIL|NEWS|SYSLOG|USER|UUCP|LOCAL[0-7])$`)
 
-func (c *draft) setFacility(s string) error {
+func (c *builder) setFacility(s string) error {
 	c.facility = strings.ToUpper(s)
 	if !facilities.MatchString(c.facility) {
 		return fmt.Errorf("%q is no facility of syslog, such as DAEMON or LOCAL0 to LOCAL7", s)
@@ -446,7 +446,7 @@ func (c *draft) setFacility(s string) error {
 	return nil
 }
 
-func (c *draft) setLogLevel(s string) error {
+func (c *builder) setLogLevel(s string) error {
 	l, ok := levels[strings.ToUpper(s)]
 	if !ok {
 		return fmt.Errorf("log level %q is none of trace, debug, info, warn and error", s)

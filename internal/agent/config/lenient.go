@@ -6,16 +6,16 @@ import (
 	"praetor/internal/lib/hcl"
 )
 
-// unwrapped merges a list of objects into one. A repeated HCL block is such a
+// mergeBlocks merges a list of objects into one. A repeated HCL block is such a
 // list, and programs that turn HCL into JSON write each block as a list of one.
-func unwrapped(v *hcl.Value) *hcl.Value {
+func mergeBlocks(v *hcl.Value) *hcl.Value {
 	if v.Kind != hcl.List || len(v.Items) == 0 || slices.ContainsFunc(v.Items, func(item *hcl.Value) bool { return item.Kind != hcl.Object }) {
 		return v
 	}
 	if len(v.Items) == 1 {
 		return v.Items[0]
 	}
-	merged := &hcl.Value{Kind: hcl.Object, At: v.At}
+	merged := &hcl.Value{Kind: hcl.Object, Offset: v.Offset}
 	for _, item := range v.Items {
 		merged.Members = append(merged.Members, item.Members...)
 	}
@@ -36,7 +36,7 @@ func joinRepeated(v *hcl.Value) {
 		if m.Value.Kind == hcl.List || m.Value.Kind == hcl.Object {
 			if i, ok := first[m.Key]; ok {
 				before := members[i].Value
-				members[i].Value = &hcl.Value{Kind: hcl.List, At: before.At, Items: append(items(before), items(m.Value)...)}
+				members[i].Value = &hcl.Value{Kind: hcl.List, Offset: before.Offset, Items: append(items(before), items(m.Value)...)}
 				continue
 			}
 			first[m.Key] = len(members)
@@ -56,7 +56,7 @@ func items(v *hcl.Value) []*hcl.Value {
 
 // oneOrMore is for a block that may be repeated, such as a service.
 func oneOrMore(s setting) setting {
-	one, more := s.set, each(s).set
+	one, more := s.set, listOf(s).set
 	s.set = func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.List {
 			more(d, v)

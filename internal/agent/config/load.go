@@ -25,12 +25,12 @@ import (
 // Environment is what Load needs to know about the machine. A test can provide
 // its own.
 type Environment struct {
-	Hostname   func() (string, error)
-	Interfaces func() ([]Interface, error)
-	LookupHost func(name string) ([]string, error) // nil if only addresses are taken
-	Elsewhere  bool                                // the configuration is for another machine, with other interfaces
-	ReadFile   func(name string) ([]byte, error)   // at most the first maxFile+1 bytes
-	ReadDir    func(name string) ([]string, error) // the names of the files in a folder, sorted
+	Hostname     func() (string, error)
+	Interfaces   func() ([]Interface, error)
+	LookupHost   func(name string) ([]string, error) // nil if only addresses are taken
+	OtherMachine bool                                // the configuration is for another machine, with other interfaces
+	ReadFile     func(name string) ([]byte, error)   // at most the first maxFile+1 bytes
+	ReadDir      func(name string) ([]string, error) // the names of the files in a folder, sorted
 }
 
 // UnknownDir is the data directory of a configuration for [Environment.Elsewhere] that
@@ -94,22 +94,22 @@ func Load(args []string, env Environment) (*Config, []string, error) {
 	for i, w := range warnings {
 		warnings[i] = redact.Text(w)
 	}
-	if inFile := new(*Error); !errors.As(err, inFile) { // that is redacted, and its caret must stay in place
+	if fileErr := new(*Error); !errors.As(err, fileErr) { // that is redacted, and its caret must stay in place
 		err = redact.Error(err)
 	}
 	return c, warnings, err
 }
 
 func load(args []string, env Environment) (*Config, []string, error) {
-	a, err := readArgs(args)
+	a, err := parseArgs(args)
 	if err != nil {
 		return nil, nil, err
 	}
 	c := defaults()
 	if a.dev {
-		c.dev()
+		c.applyDevDefaults()
 	}
-	if err := c.applyFlags(a.lists); err != nil {
+	if err := c.applyFlags(a.beforeFiles); err != nil {
 		return nil, a.warnings, err
 	}
 	warnings, err := c.readFiles(a.files, a.hcl, env)
@@ -117,16 +117,16 @@ func load(args []string, env Environment) (*Config, []string, error) {
 	if err != nil {
 		return nil, warnings, err
 	}
-	if err := c.applyFlags(a.apply); err != nil {
+	if err := c.applyFlags(a.afterFiles); err != nil {
 		return nil, warnings, err
 	}
-	for _, text := range a.texts {
+	for _, text := range a.hclSnippets {
 		w, err := c.merge("-hcl", true, []byte(text))
 		if warnings = append(warnings, w...); err != nil {
 			return nil, warnings, err
 		}
 	}
-	if env.Elsewhere && c.Storage.Dir == "" {
+	if env.OtherMachine && c.Storage.Dir == "" {
 		c.Storage.Dir = UnknownDir
 	}
 	warnings = append(warnings, c.warnings...)
@@ -134,7 +134,7 @@ func load(args []string, env Environment) (*Config, []string, error) {
 	return &c.Config, append(warnings, more...), err
 }
 
-func (c *draft) applyFlags(flags []func(*draft) error) error {
+func (c *builder) applyFlags(flags []func(*builder) error) error {
 	for _, set := range flags {
 		if err := set(c); err != nil {
 			return fmt.Errorf("command line: %w", err)
@@ -144,8 +144,8 @@ func (c *draft) applyFlags(flags []func(*draft) error) error {
 }
 
 // defaults returns the configuration without any files or flags.
-func defaults() *draft {
-	return &draft{
+func defaults() *builder {
+	return &builder{
 		Config: Config{
 			Node:  Node{Datacenter: "dc1"},
 			Ports: Ports{Server: 8300, SerfLAN: 8301, SerfWAN: 8302, HTTP: 8500, HTTPS: -1, DNS: 8600},
@@ -174,9 +174,9 @@ func defaults() *draft {
 	}
 }
 
-// dev sets the defaults for -dev, an agent to try things out. Files and flags
+// applyDevDefaults sets the defaults for -dev, an agent to try things out. Files and flags
 // override them.
-func (c *draft) dev() {
+func (c *builder) applyDevDefaults() {
 	c.Storage.Memory = true
 	c.Server.Enabled, c.bootstrap = true, true
 	c.bind, c.client = "127.0.0.1", "127.0.0.1"
@@ -185,11 +185,11 @@ func (c *draft) dev() {
 }
 
 // readFiles merges the files in the order of the command line.
-func (c *draft) readFiles(paths []path, isHCL bool, env Environment) (warnings []string, err error) {
+func (c *builder) readFiles(paths []configPath, isHCL bool, env Environment) (warnings []string, err error) {
 	for _, p := range paths {
 		var w []string
 		switch {
-		case p.dir:
+		case p.isDir:
 			w, err = c.readDir(p.name, isHCL, env)
 		default:
 			if w, err = c.readFile(p.name, isHCL, env); errors.Is(err, syscall.EISDIR) {
@@ -206,7 +206,7 @@ func (c *draft) readFiles(paths []path, isHCL bool, env Environment) (warnings [
 
 // readDir merges the files of a folder. As in Consul, -config-dir may name a
 // file, and -config-file a folder.
-func (c *draft) readDir(dir string, isHCL bool, env Environment) (warnings []string, err error) {
+func (c *builder) readDir(dir string, isHCL bool, env Environment) (warnings []string, err error) {
 	names, err := configNames(dir, env)
 	if errors.Is(err, syscall.ENOTDIR) {
 		return c.readFile(dir, isHCL, env)
@@ -215,7 +215,7 @@ func (c *draft) readDir(dir string, isHCL bool, env Environment) (warnings []str
 		return nil, fmt.Errorf("-config-dir: %w", err)
 	}
 	for _, name := range names {
-		if c.isState(name, env) {
+		if c.isStateFile(name, env) {
 			continue
 		}
 		if filepath.Ext(name) != extension(name) {
@@ -248,19 +248,19 @@ func configNames(dir string, env Environment) ([]string, error) {
 	return names, nil
 }
 
-func (c *draft) readFile(name string, isHCL bool, env Environment) ([]string, error) {
+func (c *builder) readFile(name string, isHCL bool, env Environment) ([]string, error) {
 	text, err := env.ReadFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("-config-file: %w", err)
 	}
 	if slices.Contains(stateFiles, filepath.Base(name)) {
-		c.clashes = append(c.clashes, name)
+		c.stateNameClashes = append(c.stateNameClashes, name)
 	}
 	return c.merge(name, isHCL || extension(name) == ".hcl", text)
 }
 
 // merge adds the settings of one file.
-func (c *draft) merge(name string, isHCL bool, text []byte) ([]string, error) {
+func (c *builder) merge(name string, isHCL bool, text []byte) ([]string, error) {
 	text, err := textfile.UTF8(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

@@ -8,7 +8,7 @@ import (
 )
 
 // The real machine must behave like the simulated one.
-func TestFilesOfTheRealMachine(t *testing.T) {
+func TestLoadFromRealFileSystem(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
 		"b.json": `{"node_name": "b", "datacenter": "b"}`,

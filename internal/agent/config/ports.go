@@ -14,10 +14,10 @@ import (
 // port stores a port that can be turned off. As in Consul, 0 and all negative
 // numbers do that.
 func port(p *int) setting {
-	return whole(p, func(d *decoder, v *hcl.Value, n int) {
+	return integer(p, func(d *decoder, v *hcl.Value, n int) {
 		switch {
 		case n > math.MaxUint16:
-			d.fail(v.At, "expected a whole number from -1 to 65535, found %s", v.Text)
+			d.fail(v.Offset, "expected a whole number from -1 to 65535, found %s", v.Text)
 		case n <= 0:
 			*p = -1
 		default:
@@ -28,8 +28,8 @@ func port(p *int) setting {
 
 // portFlag differs from port for 0, which lets the system choose: command lines
 // that were written for Praetor rely on that.
-func portFlag(field func(*draft) *int) func(*draft, string) error {
-	return func(c *draft, s string) error {
+func portFlag(field func(*builder) *int) func(*builder, string) error {
+	return func(c *builder, s string) error {
 		n, err := strconv.Atoi(s)
 		if err != nil || n > math.MaxUint16 {
 			return fmt.Errorf("%q is no whole number from -1 to 65535", s)
@@ -40,16 +40,16 @@ func portFlag(field func(*draft) *int) func(*draft, string) error {
 }
 
 // finishPorts checks that no two listeners have the same address and port.
-func (c *draft) finishPorts(Environment) (warnings []string, err error) {
+func (c *builder) finishPorts(Environment) (warnings []string, err error) {
 	p, a := &c.Ports, &c.Addresses
 	type listener struct {
-		key string
-		at  netip.AddrPort
+		key  string
+		addr netip.AddrPort
 	}
 	var all []listener
 	add := func(key string, port int, addrs ...netip.Addr) {
-		for _, at := range listen(addrs, port) {
-			all = append(all, listener{key, at})
+		for _, addr := range listenAddrs(addrs, port) {
+			all = append(all, listener{key, addr})
 		}
 		if port == 0 && len(addrs) > 0 {
 			warnings = append(warnings, key+" is 0, so the system chooses a port; -1 turns a port off")
@@ -68,8 +68,8 @@ func (c *draft) finishPorts(Environment) (warnings []string, err error) {
 	add("ports.dns", p.DNS, a.DNS...)
 	for i, l := range all {
 		for _, other := range all[:i] {
-			if overlap(l.at, other.at) {
-				return nil, fmt.Errorf("%s and %s are both %d: give one of them another port", other.key, l.key, l.at.Port())
+			if overlap(l.addr, other.addr) {
+				return nil, fmt.Errorf("%s and %s are both %d: give one of them another port", other.key, l.key, l.addr.Port())
 			}
 		}
 	}

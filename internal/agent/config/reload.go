@@ -29,16 +29,16 @@ func isReloadable(key string) bool {
 func Reload(running, next *Config) (*Config, []string) {
 	c := *running
 	var warnings []string
-	differences("", reflect.ValueOf(&c).Elem(), reflect.ValueOf(next).Elem(), func(key string, was, is reflect.Value) {
+	forEachDiff("", reflect.ValueOf(&c).Elem(), reflect.ValueOf(next).Elem(), func(key string, oldValue, newValue reflect.Value) {
 		if isReloadable(key) {
-			was.Set(is)
+			oldValue.Set(newValue)
 			return
 		}
 		if key == "autopilot" {
 			warnings = append(warnings, "autopilot has changed in the files, but is only the initial configuration: use 'praetor operator autopilot set-config'")
 			return
 		}
-		change := fmt.Sprintf("is %v in the files now and %v in the running agent", is, was)
+		change := fmt.Sprintf("is %v in the files now and %v in the running agent", newValue, oldValue)
 		if key == "http_config.response_headers" { // the only secret setting here whose type prints its value
 			change = "has changed in the files"
 		}
@@ -50,7 +50,7 @@ func Reload(running, next *Config) (*Config, []string) {
 // NeedRestart returns the sorted keys that differ between running and next, and
 // that only a restart applies.
 func NeedRestart(running, next *Config) (keys []string) {
-	differences("", reflect.ValueOf(*running), reflect.ValueOf(*next), func(key string, _, _ reflect.Value) {
+	forEachDiff("", reflect.ValueOf(*running), reflect.ValueOf(*next), func(key string, _, _ reflect.Value) {
 		if key == "leave on interrupt" {
 			key = "skip_leave_on_interrupt"
 		}
@@ -71,11 +71,11 @@ func (t TLS) SameTrust(u TLS) bool {
 		t.VerifyOutgoing == u.VerifyOutgoing && t.VerifyServerName == u.VerifyServerName && t.AutoEncrypt == u.AutoEncrypt
 }
 
-// differences calls report for each setting that differs between two values of
+// forEachDiff calls report for each setting that differs between two values of
 // the same type, in the order of the fields. A field with a key is a setting. A
 // field without a key, or with a key that ends in a dot, is a group of
 // settings; such a key is the prefix of their keys.
-func differences(key string, a, b reflect.Value, report func(key string, a, b reflect.Value)) {
+func forEachDiff(key string, a, b reflect.Value, report func(key string, a, b reflect.Value)) {
 	if key != "" && !strings.HasSuffix(key, ".") {
 		if !reflect.DeepEqual(a.Interface(), b.Interface()) {
 			report(key, a, b)
@@ -83,6 +83,6 @@ func differences(key string, a, b reflect.Value, report func(key string, a, b re
 		return
 	}
 	for i := range a.NumField() {
-		differences(key+a.Type().Field(i).Tag.Get("key"), a.Field(i), b.Field(i), report)
+		forEachDiff(key+a.Type().Field(i).Tag.Get("key"), a.Field(i), b.Field(i), report)
 	}
 }

@@ -11,11 +11,11 @@ import (
 
 // A Key describes a key of a configuration file, for the manual.
 type Key struct {
-	Name    string // with the objects around it, such as "dns_config.node_ttl"
-	Form    string // of its value, such as "string"
-	Default string // "" if there is none, or if it depends on other settings
-	Reload  bool   // a running agent takes it from changed files
-	Vain    string // why the key has no effect, "" if it has one
+	Name           string // with the objects around it, such as "dns_config.node_ttl"
+	Form           string // of its value, such as "string"
+	Default        string // "" if there is none, or if it depends on other settings
+	Reload         bool   // a running agent takes it from changed files
+	IgnoredBecause string // why the key has no effect, "" if it has one
 }
 
 // Keys returns all keys, sorted by name. An object is represented by the keys
@@ -23,15 +23,15 @@ type Key struct {
 func Keys() []Key { return defaults().keys().describe("", false) }
 
 // describe returns the keys of a table that is the value of the key within.
-func (t table) describe(within string, reload bool) []Key {
+func (t table) describe(prefix string, reload bool) []Key {
 	var all []Key
 	for _, name := range slices.Sorted(maps.Keys(t)) {
 		s := t[name]
-		k := Key{Name: within + name, Form: s.form, Default: printed(s.field), Vain: s.vain}
-		_, isTLS := new(draft).tlsKeys()[k.Name]
+		k := Key{Name: prefix + name, Form: s.form, Default: formatDefault(s.field), IgnoredBecause: s.ignoredBecause}
+		_, isTLS := new(builder).tlsKeys()[k.Name]
 		k.Reload = reload || isTLS || isReloadable(k.Name)
-		_, single := t[strings.TrimSuffix(name, "s")]
-		if s.keys == nil || single && strings.HasSuffix(name, "s") { // "service" tells what is in "services"
+		_, hasSingular := t[strings.TrimSuffix(name, "s")]
+		if s.keys == nil || hasSingular && strings.HasSuffix(name, "s") { // "service" tells what is in "services"
 			all = append(all, k)
 		} else {
 			all = append(all, s.keys.describe(k.Name+".", k.Reload)...)
@@ -40,17 +40,17 @@ func (t table) describe(within string, reload bool) []Key {
 	return all
 }
 
-// printed returns the value that field points to, or "" if there is none.
-func printed(field any) string {
+// formatDefault returns the value that field points to, or "" if there is none.
+func formatDefault(field any) string {
 	v := reflect.ValueOf(field)
 	if !v.IsValid() {
 		return ""
 	}
 	text := fmt.Sprint(v.Elem())
 	if _, ok := field.(*time.Duration); ok { // 5m0s is 5m
-		for _, rest := range []string{"m0s", "h0m"} {
-			if short, ok := strings.CutSuffix(text, rest); ok {
-				text = short + rest[:1]
+		for _, suffix := range []string{"m0s", "h0m"} {
+			if short, ok := strings.CutSuffix(text, suffix); ok {
+				text = short + suffix[:1]
 			}
 		}
 	}

@@ -21,11 +21,11 @@ func secret(s setting) setting {
 // public only if it is secret nowhere.
 func (t table) publicKeys(public map[string]bool) map[string]bool {
 	for key, s := range t {
-		name := folded(key)
-		if was, seen := public[name]; s.secret || redact.Name(key) {
+		name := foldKey(key)
+		if wasPublic, seen := public[name]; s.secret || redact.IsSecretName(key) {
 			public[name] = false
-		} else if s.vain == "" && s.keys == nil {
-			public[name] = was || !seen
+		} else if s.ignoredBecause == "" && s.keys == nil {
+			public[name] = wasPublic || !seen
 		}
 		s.keys.publicKeys(public)
 	}
@@ -47,7 +47,7 @@ var (
 	lexeme      = regexp.MustCompile(quoted + `|".*|(?:#|//|/\*).*|[{}\[\],=:]|[^\s{}\[\],=:"]+`)
 	keyName     = regexp.MustCompile(`^["']?[\pL_][\pL\d_.-]*["']?$`)
 	smallScalar = regexp.MustCompile(`^(?:true|false|null|-?\d{1,5}(?:\.\d{1,3})?|"\d{1,4}(?:ms|s|m|h)")$`)
-	repeated    = regexp.MustCompile(quoted + `|the number [-+.e\d]+`)
+	quotedInput = regexp.MustCompile(quoted + `|the number [-+.e\d]+`)
 )
 
 // maskLine replaces each character of a line's possible secrets by a star. It
@@ -62,37 +62,37 @@ func maskLine(line string) string {
 		word, rest := line[span[0]:span[1]], strings.TrimLeft(line[span[1]:], " \t")
 		text := strings.Trim(word, `"'`)
 		isValue := previous == "=" || previous == ":"
-		_, known := public[folded(text)]
+		_, known := public[foldKey(text)]
 		show := false
 		switch {
 		case len(word) == 1 && strings.Contains("{}[],=:", word):
 			show, inList = true, word == "[" || word == "," && inList
-		case !isValue && (!inList || known) && keyName.MatchString(word) && (known || strings.IndexAny(rest, "=:{") == 0 && harmless(text)):
+		case !isValue && (!inList || known) && keyName.MatchString(word) && (known || strings.IndexAny(rest, "=:{") == 0 && isHarmless(text)):
 			show, key, inList = true, text, false
 		case isValue || inList:
-			show = public[folded(key)] && harmless(text) && !strings.HasPrefix(word, "#") && !strings.HasPrefix(word, "/") ||
-				smallScalar.MatchString(word) && !redact.Name(key)
+			show = public[foldKey(key)] && isHarmless(text) && !strings.HasPrefix(word, "#") && !strings.HasPrefix(word, "/") ||
+				smallScalar.MatchString(word) && !redact.IsSecretName(key)
 			if !inList {
 				key = ""
 			}
 		}
 		b.WriteString(line[done:span[0]])
 		if done, previous = span[1], word; !show {
-			word = stars(word)
+			word = maskLexeme(word)
 		}
 		b.WriteString(word)
 	}
 	return b.String() + line[done:]
 }
 
-// harmless reports whether a text has no sign of a secret. '@', '?' and '=' are
+// isHarmless reports whether a text has no sign of a secret. '@', '?' and '=' are
 // such signs even in a URL or cloud string that is too malformed to recognize.
-func harmless(text string) bool {
+func isHarmless(text string) bool {
 	return !strings.ContainsAny(text, "@?=") && redact.Strict(text) == text
 }
 
-// stars masks a lexeme, and keeps its width, quotes and comment marker.
-func stars(word string) string {
+// maskLexeme masks a lexeme, and keeps its width, quotes and comment marker.
+func maskLexeme(word string) string {
 	inner := strings.TrimSuffix(strings.TrimLeft(word, `"#/`), `"`)
 	return strings.Replace(word, inner, strings.Repeat("*", utf8.RuneCountInString(inner)), 1)
 }
@@ -100,8 +100,8 @@ func stars(word string) string {
 // syntaxError is [source.at] for a problem that the parser describes by quoting
 // the text. Only what the excerpt shows stays in those quotations.
 func (s source) syntaxError(offset int, problem string) *Error {
-	e := s.at(offset, "", "")
-	e.Problem = repeated.ReplaceAllStringFunc(problem, func(q string) string {
+	e := s.errorAt(offset, "", "")
+	e.Problem = quotedInput.ReplaceAllStringFunc(problem, func(q string) string {
 		number, isNumber := strings.CutPrefix(q, "the number ")
 		switch {
 		case q == `"30s"` || strings.Contains(e.Excerpt, strings.Trim(number, `"`)): // the first is the parser's own example
@@ -116,9 +116,9 @@ func (s source) syntaxError(offset int, problem string) *Error {
 
 var provider = regexp.MustCompile(`\bprovider=[\w-]+`)
 
-// joinText returns an entry of retry_join for a message. Of a cloud auto-join
+// redactJoin returns an entry of retry_join for a message. Of a cloud auto-join
 // string, which has credentials, only the provider remains.
-func joinText(s string) string {
+func redactJoin(s string) string {
 	if !strings.Contains(s, "=") {
 		return s
 	}

@@ -10,9 +10,9 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-// publicText are the names of the keys whose text a message may repeat. A new
+// publicStringKeys are the names of the keys whose text a message may repeat. A new
 // key that takes text belongs here, or is marked with [secret].
-var publicText = strings.Fields(`
+var publicStringKeys = strings.Fields(`
 	acl_datacenter acl_default_policy acl_down_policy address advertise_addr advertise_addr_ipv4
 	advertise_addr_ipv6 advertise_addr_wan advertise_addr_wan_ipv4 advertise_addr_wan_ipv6 alias_node
 	alias_service allow_write_http_from alt_domain bind_addr block_endpoints ca_file ca_path cert_file check_id
@@ -28,22 +28,22 @@ var publicText = strings.Fields(`
 // eachKey calls f for each key of the schema, with the keys that lead to it.
 func eachKey(t table, path []string, f func(path []string, s setting)) {
 	for _, name := range slices.Sorted(maps.Keys(t)) {
-		here := append(slices.Clone(path), name)
-		f(here, t[name])
-		eachKey(t[name].keys, here, f)
+		keyPath := append(slices.Clone(path), name)
+		f(keyPath, t[name])
+		eachKey(t[name].keys, keyPath, f)
 	}
 }
 
-// messages returns the warnings and the error of loading args.
-func messages(args ...string) string {
-	m := &machine{addrs: []string{"127.0.0.1", "10.0.0.7"}}
+// loadMessages returns the warnings and the error of loading args.
+func loadMessages(args ...string) string {
+	m := &fakeMachine{addrs: []string{"127.0.0.1", "10.0.0.7"}}
 	_, warnings, err := Load(append([]string{"-data-dir=/d"}, args...), m.env())
 	return fmt.Sprint(warnings, err)
 }
 
-// plant sets a key in valid and invalid ways, and fails if a message has the
+// checkNoLeak sets a key in valid and invalid ways, and fails if a message has the
 // marker, which is part of the value.
-func plant(t *testing.T, path []string, value, marker string, forms ...string) {
+func checkNoLeak(t *testing.T, path []string, value, marker string, forms ...string) {
 	last := len(path) - 1
 	for _, form := range forms {
 		text := strings.NewReplacer("KEY", path[last], "VALUE", value).Replace(form)
@@ -58,58 +58,58 @@ func plant(t *testing.T, path []string, value, marker string, forms ...string) {
 		if isJSON {
 			text = "{" + text + "}"
 		}
-		if got := messages("-hcl", text); strings.Contains(got, marker) {
+		if got := loadMessages("-hcl", text); strings.Contains(got, marker) {
 			t.Errorf("%s\n%s", text, got)
 		}
 	}
 }
 
-func TestNoMessageRepeatsASecretKeysValue(t *testing.T) {
+func TestMessagesOmitValuesOfSecretKeys(t *testing.T) {
 	eachKey(defaults().keys(), nil, func(path []string, s setting) {
 		name := path[len(path)-1]
-		takesText := strings.Contains(s.form, "string") || strings.HasPrefix(s.form, "pairs") || s.form == "" && s.vain == ""
+		takesString := strings.Contains(s.form, "string") || strings.HasPrefix(s.form, "pairs") || s.form == "" && s.ignoredBecause == ""
 		switch {
-		case s.secret || s.vain != "" && strings.Contains(name, "token"):
-			plant(t, path, "sesame", "sesame",
+		case s.secret || s.ignoredBecause != "" && strings.Contains(name, "token"):
+			checkNoLeak(t, path, "sesame", "sesame",
 				`KEY = "VALUE", oops = 1`, `KEY = ["VALUE"], oops = 1`, `KEY { a = "VALUE" }, oops = 1`, `KEY { a = ["VALUE"] }, oops = 1`,
 				`KEYx = "VALUE"`, `KEY = VALUE`, `KEY = 'VALUE'`, `KEY "VALUE"`, `KEY = "VALUE`, `KEY = "a" "VALUE"`, `KEY = "a\"VALUE\q"`,
 				`KEY = 1VALUE`, `KEY = ["a" "VALUE"]`, `oops = 1 /* KEY = "VALUE" */`, "KEY =\nVALUE",
 				`"KEY": "VALUE",`, `"KEY" "VALUE"`, `"KEY": VALUE`, `"KEYx": "VALUE"`)
-			plant(t, path, "73519846", "73519846", `KEY = VALUE`, `KEY VALUE`, `"KEY": [VALUE]`)
-		case s.vain != "":
-			plant(t, path, "sesame", "sesame", `KEY { a = "VALUE", token = "VALUE" }, oops = 1`)
-		case takesText && !slices.Contains(publicText, name):
+			checkNoLeak(t, path, "73519846", "73519846", `KEY = VALUE`, `KEY VALUE`, `"KEY": [VALUE]`)
+		case s.ignoredBecause != "":
+			checkNoLeak(t, path, "sesame", "sesame", `KEY { a = "VALUE", token = "VALUE" }, oops = 1`)
+		case takesString && !slices.Contains(publicStringKeys, name):
 			t.Errorf("%s is neither marked as secret nor listed in publicText", strings.Join(path, "."))
 		}
 	})
 }
 
-func TestNoMessageRepeatsACredentialUnderAnyKey(t *testing.T) {
+func TestMessagesOmitCredentialsUnderAnyKey(t *testing.T) {
 	testdepth.SkipIfShort(t, "loads several configurations for every key")
 	eachKey(defaults().keys(), nil, func(path []string, s setting) {
 		for _, value := range []string{"ftp://me:sesame@db/?token=sesame", "provider=aws secret_access_key=sesame"} {
-			plant(t, path, value, "sesame", `KEY = "VALUE"`, `KEY = ["VALUE"]`)
+			checkNoLeak(t, path, value, "sesame", `KEY = "VALUE"`, `KEY = ["VALUE"]`)
 		}
-		plant(t, path, "5f423562-aca1-43c3-a121-cb0eb2ea1cd3", "cb0eb2ea1cd3", `KEY = "VALUE", oops = 1`, `KEY = VALUE`)
+		checkNoLeak(t, path, "5f423562-aca1-43c3-a121-cb0eb2ea1cd3", "cb0eb2ea1cd3", `KEY = "VALUE", oops = 1`, `KEY = VALUE`)
 	})
 }
 
-func TestNoMessageRepeatsASecretOnTheCommandLine(t *testing.T) {
+func TestMessagesOmitCommandLineSecrets(t *testing.T) {
 	const key = "c2VzYW1lc2VzYW1lc2VzYW1lc2VzYW1l"
-	lines := [][]string{{"-encrypt=", "sesame"}, {"-encrypt" + key}, {"---encrypt=sesame"}, {"-token=sesame"}, {"-server", key}, {"-server=" + key}}
-	for _, g := range groups {
+	commandLines := [][]string{{"-encrypt=", "sesame"}, {"-encrypt" + key}, {"---encrypt=sesame"}, {"-token=sesame"}, {"-server", key}, {"-server=" + key}}
+	for _, g := range flagGroups {
 		for _, o := range g.options {
-			lines = append(lines, []string{"-" + o.names[0] + "=https://me:sesame@db"}, []string{"-" + o.names[0] + "=provider=aws client_secret=sesame"})
+			commandLines = append(commandLines, []string{"-" + o.names[0] + "=https://me:sesame@db"}, []string{"-" + o.names[0] + "=provider=aws client_secret=sesame"})
 		}
 	}
-	for _, args := range lines {
-		if got := messages(args...); strings.Contains(got, "sesame") || strings.Contains(got, key) {
+	for _, args := range commandLines {
+		if got := loadMessages(args...); strings.Contains(got, "sesame") || strings.Contains(got, key) {
 			t.Errorf("%q: %s", args, got)
 		}
 	}
 }
 
-func TestReloadDoesNotRepeatAChangedSecret(t *testing.T) {
+func TestReloadWarningsOmitChangedSecrets(t *testing.T) {
 	next := defaults().Config
 	next.HTTP.Headers, next.Join.LAN = map[string]string{"X-Gate": "sesame"}, []string{"me:sesame@db"}
 	if _, warnings := Reload(&defaults().Config, &next); len(warnings) != 2 || strings.Contains(fmt.Sprint(warnings), "sesame") {

@@ -7,10 +7,10 @@ import (
 )
 
 // finishSerf parses where gossip listens, and for whom.
-func (c *draft) finishSerf() (err error) {
+func (c *builder) finishSerf() (err error) {
 	for _, s := range []struct {
 		key, bind string
-		to        *netip.Addr
+		addr      *netip.Addr
 		networks  []string
 		allowed   *[]netip.Prefix
 	}{
@@ -18,7 +18,7 @@ func (c *draft) finishSerf() (err error) {
 		{"serf_wan", c.serfWAN, &c.Addresses.SerfWAN, c.allowedWAN, &c.Join.AllowedWAN},
 	} {
 		if s.bind != "" {
-			if *s.to, err = parseAddr(s.bind); err != nil {
+			if *s.addr, err = parseAddr(s.bind); err != nil {
 				return fmt.Errorf("%s: %w", s.key, err)
 			}
 		}

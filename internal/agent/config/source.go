@@ -43,8 +43,8 @@ func (e *Error) Error() string {
 // line returns the number of the line that has the offset, from 1.
 func (s source) line(offset int) int { return bytes.Count(s.text[:offset], []byte("\n")) + 1 }
 
-// at makes the error for a problem at an offset. Its excerpt has no secrets.
-func (s source) at(offset int, path, problem string) *Error {
+// errorAt makes the error for a problem at an offset. Its excerpt has no secrets.
+func (s source) errorAt(offset int, path, problem string) *Error {
 	offset = min(max(offset, 0), len(s.text))
 	start := bytes.LastIndexByte(s.text[:offset], '\n') + 1
 	line, _, _ := bytes.Cut(s.text[start:], []byte("\n"))
@@ -90,14 +90,14 @@ func (s source) parse(isHCL bool) (*hcl.Value, error) {
 	if isJSON {
 		var raw json.RawMessage
 		if err := json.Unmarshal(s.text, &raw); err != nil {
-			return nil, s.syntax(err)
+			return nil, s.jsonError(err)
 		}
 		read = hcl.ParseJSON
 	}
 	v, err := read(s.text)
-	var wrong *hcl.Error
-	if errors.As(err, &wrong) {
-		return nil, s.syntaxError(wrong.At, wrong.Problem)
+	var parseErr *hcl.Error
+	if errors.As(err, &parseErr) {
+		return nil, s.syntaxError(parseErr.Offset, parseErr.Problem)
 	}
 	if err == nil && !isJSON {
 		joinRepeated(v)
@@ -105,8 +105,8 @@ func (s source) parse(isHCL bool) (*hcl.Value, error) {
 	return v, err
 }
 
-// syntax adds the position in the file to the library's error.
-func (s source) syntax(err error) error {
+// jsonError adds the position in the file to the library's error.
+func (s source) jsonError(err error) error {
 	var se *json.SyntaxError
 	if !errors.As(err, &se) {
 		return fmt.Errorf("%s: %w", s.name, err)
@@ -119,7 +119,7 @@ func (s source) syntax(err error) error {
 	if at >= 0 && at < len(s.text) {
 		problem += hint(s.text[at], se.Error())
 	}
-	return s.at(at, "", problem)
+	return s.errorAt(at, "", problem)
 }
 
 // hint guesses the cause of a syntax error at the character c.

@@ -36,10 +36,10 @@ func (p TLSPort) HasCertificate() bool { return p.CertFile != "" && p.KeyFile !=
 func (p TLSPort) hasCA() bool { return p.CAFile != "" || p.CAPath != "" }
 
 // HTTPSListen returns the addresses for HTTPS. There are none if it is off.
-func (c *Config) HTTPSListen() []netip.AddrPort { return listen(c.Addresses.HTTPS, c.Ports.HTTPS) }
+func (c *Config) HTTPSListen() []netip.AddrPort { return listenAddrs(c.Addresses.HTTPS, c.Ports.HTTPS) }
 
-// tlsDraft has the TLS settings by the place where they are written.
-type tlsDraft struct {
+// tlsBuilder has the TLS settings by the place where they are written.
+type tlsBuilder struct {
 	flat, flatHTTPS, flatRPC tlsLayer // outside of the tls block
 	defaults, https, rpc     tlsLayer
 	address, serverName      string
@@ -60,24 +60,24 @@ func (l *tlsLayer) keys() table {
 	}
 }
 
-// over returns l with what it does not say taken from below.
-func (l tlsLayer) over(below tlsLayer) tlsLayer {
+// withDefaults returns l with what it does not say taken from below.
+func (l tlsLayer) withDefaults(base tlsLayer) tlsLayer {
 	if !l.hasCA() {
-		l.CAFile, l.CAPath = below.CAFile, below.CAPath
+		l.CAFile, l.CAPath = base.CAFile, base.CAPath
 	}
 	if l.Ciphers == nil {
-		l.Ciphers = below.Ciphers
+		l.Ciphers = base.Ciphers
 	}
-	l.CertFile, l.KeyFile = cmp.Or(l.CertFile, below.CertFile), cmp.Or(l.KeyFile, below.KeyFile)
-	l.MinVersion = cmp.Or(l.MinVersion, below.MinVersion)
-	l.incoming, l.outgoing, l.hostname = cmp.Or(l.incoming, below.incoming), cmp.Or(l.outgoing, below.outgoing), cmp.Or(l.hostname, below.hostname)
+	l.CertFile, l.KeyFile = cmp.Or(l.CertFile, base.CertFile), cmp.Or(l.KeyFile, base.KeyFile)
+	l.MinVersion = cmp.Or(l.MinVersion, base.MinVersion)
+	l.incoming, l.outgoing, l.hostname = cmp.Or(l.incoming, base.incoming), cmp.Or(l.outgoing, base.outgoing), cmp.Or(l.hostname, base.hostname)
 	l.VerifyIncoming = isTrue(l.incoming)
 	return l
 }
 
 func isTrue(b *bool) bool { return b != nil && *b }
 
-func (c *draft) tlsKeys() table {
+func (c *builder) tlsKeys() table {
 	const noIssuing = "the servers issue no certificates here; a client proves that it has the gossip key"
 	d := &c.tls
 	t, defaults, https, rpc := d.flat.keys(), d.defaults.keys(), d.https.keys(), d.rpc.keys()
@@ -95,7 +95,7 @@ func (c *draft) tlsKeys() table {
 		"verify_server_hostname":          optionalBool(&d.flat.hostname),
 		"server_name":                     text(&d.serverName),
 		"enable_agent_tls_for_checks":     boolean(&c.TLS.ForChecks),
-		"tls_prefer_server_cipher_suites": unsupported(fixed),
+		"tls_prefer_server_cipher_suites": unsupported(notConfigurable),
 	})
 	return t
 }
@@ -130,11 +130,11 @@ func (l *tlsLayer) setCiphers(s string) error {
 
 // finishTLS merges the layers: a setting for one port beats one for both, and
 // then the tls block beats the flat keys. It does not read the certificates.
-func (c *draft) finishTLS(Environment) (warnings []string, err error) {
+func (c *builder) finishTLS(Environment) (warnings []string, err error) {
 	d, t, server := &c.tls, &c.TLS, c.Server.Enabled
-	both := d.defaults.over(d.flat)
-	rpc := d.rpc.over(d.flatRPC).over(both)
-	t.RPC, t.HTTPS = rpc.TLSPort, d.https.over(d.flatHTTPS).over(both).TLSPort
+	both := d.defaults.withDefaults(d.flat)
+	rpc := d.rpc.withDefaults(d.flatRPC).withDefaults(both)
+	t.RPC, t.HTTPS = rpc.TLSPort, d.https.withDefaults(d.flatHTTPS).withDefaults(both).TLSPort
 	t.AutoEncrypt = d.autoClient || d.autoServer
 	t.VerifyServerName = isTrue(rpc.hostname)
 	t.VerifyOutgoing = isTrue(rpc.outgoing) || t.VerifyServerName || d.autoClient && rpc.hasCA()
@@ -163,7 +163,7 @@ func (c *draft) finishTLS(Environment) (warnings []string, err error) {
 }
 
 // finishHTTPS sets the addresses for HTTPS, if the agent can serve it.
-func (c *draft) finishHTTPS(env Environment) (warnings []string, err error) {
+func (c *builder) finishHTTPS(env Environment) (warnings []string, err error) {
 	p := c.TLS.HTTPS
 	missing := "ports.https needs cert_file and key_file"
 	if c.tls.autoClient {

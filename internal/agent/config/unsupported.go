@@ -2,11 +2,11 @@ package config
 
 // These texts say why a known key has no effect here.
 const (
-	noGRPC   = "there is no gRPC server here"
-	noMesh   = "there is no service mesh here"
-	noTenant = "there are no namespaces, partitions and segments here"
-	fixed    = "this has a fixed value here"
-	forever  = "a server goes on trying, as its datacenter works without the others"
+	noGRPC          = "there is no gRPC server here"
+	noMesh          = "there is no service mesh here"
+	noTenant        = "there are no namespaces, partitions and segments here"
+	notConfigurable = "this has a fixed value here"
+	retriesForever  = "a server goes on trying, as its datacenter works without the others"
 )
 
 // unsupportedKeys are keys for features of Consul that do not exist here, each
@@ -22,14 +22,14 @@ var unsupportedKeys = map[string]string{
 	"segment_limit": noTenant, "segment_name_limit": noTenant,
 	"audit": noTenant, "locality": noTenant, "reporting": noTenant, "cloud": noTenant,
 
-	"cache": fixed, "raft_protocol": fixed, "protocol": fixed,
-	"raft_logstore":               fixed,
-	"advertise_reconnect_timeout": fixed,
-	"default_query_time":          fixed, "max_query_time": fixed, "read_replica": fixed,
-	"ae_interval": fixed, "check_deregister_interval_min": fixed, "check_reap_interval": fixed, "consul": fixed,
-	"sync_coordinate_interval_min": fixed, "sync_coordinate_rate_target": fixed, "raft_boltdb": fixed,
-	"raft_prevote_disabled": fixed, "disable_kv_key_validation": fixed,
-	"non_voting_server": fixed, "rpc": fixed, "server_rejoin_age_max": fixed,
+	"cache": notConfigurable, "raft_protocol": notConfigurable, "protocol": notConfigurable,
+	"raft_logstore":               notConfigurable,
+	"advertise_reconnect_timeout": notConfigurable,
+	"default_query_time":          notConfigurable, "max_query_time": notConfigurable, "read_replica": notConfigurable,
+	"ae_interval": notConfigurable, "check_deregister_interval_min": notConfigurable, "check_reap_interval": notConfigurable, "consul": notConfigurable,
+	"sync_coordinate_interval_min": notConfigurable, "sync_coordinate_rate_target": notConfigurable, "raft_boltdb": notConfigurable,
+	"raft_prevote_disabled": notConfigurable, "disable_kv_key_validation": notConfigurable,
+	"non_voting_server": notConfigurable, "rpc": notConfigurable, "server_rejoin_age_max": notConfigurable,
 	"tagged_addresses":     "use advertise_addr and advertise_addr_wan",
 	"advertise_addrs":      "use advertise_addr and ports",
 	"atlas_infrastructure": "Atlas is gone", "atlas_token": "Atlas is gone", "atlas_acl_token": "Atlas is gone",
@@ -37,7 +37,7 @@ var unsupportedKeys = map[string]string{
 	"statsd_addr": "metrics are read from /v1/agent/metrics", "statsite_addr": "metrics are read from /v1/agent/metrics",
 	"statsite_prefix": "metrics are read from /v1/agent/metrics", "dogstatsd_addr": "metrics are read from /v1/agent/metrics",
 	"dogstatsd_tags": "metrics are read from /v1/agent/metrics", "experiments": "there are no experiments here",
-	"retry_max_wan":             forever,
+	"retry_max_wan":             retriesForever,
 	"http_api_response_headers": "use http_config.response_headers",
 	"use_streaming_backend":     "blocking queries always wait on what they read",
 }
@@ -55,12 +55,12 @@ var ignoredKeys = []string{
 
 // unsupportedFlags are the same for flags.
 var unsupportedFlags = map[string]string{
-	"default-query-time": fixed, "max-query-time": fixed, "protocol": fixed, "raft-protocol": fixed,
-	"retry-max-wan": forever,
+	"default-query-time": notConfigurable, "max-query-time": notConfigurable, "protocol": notConfigurable, "raft-protocol": notConfigurable,
+	"retry-max-wan": retriesForever,
 	"grpc-port":     noGRPC, "grpc-tls-port": noGRPC, "primary-gateway": noMesh, "segment": noTenant, "partition": noTenant,
 }
 
-// unsupportedSwitches are unsupported flags without a value.
-var unsupportedSwitches = map[string]string{
-	"non-voting-server": fixed, "read-replica": fixed,
+// unsupportedBoolFlags are unsupported flags without a value.
+var unsupportedBoolFlags = map[string]string{
+	"non-voting-server": notConfigurable, "read-replica": notConfigurable,
 }

@@ -45,36 +45,36 @@ func newWatch() Watch {
 }
 
 // watch reads one of "watches".
-func (c *draft) watch(d *decoder, v *hcl.Value) {
+func (c *builder) watch(d *decoder, v *hcl.Value) {
 	w := newWatch()
 	before := len(d.errs)
 	d.object(v, watchKeys(&w))
-	needed := map[string]string{"key": w.Key, "keyprefix": w.Prefix, "service": w.Service, "services": "-", "nodes": "-", "checks": "-", "event": "-"}
-	value, known := needed[w.Type]
+	requiredArg := map[string]string{"key": w.Key, "keyprefix": w.Prefix, "service": w.Service, "services": "-", "nodes": "-", "checks": "-", "event": "-"}
+	value, known := requiredArg[w.Type]
 	switch {
 	case len(d.errs) > before:
 	case slices.Contains(meshWatches, w.Type):
-		d.warn(v.At, "has no effect: there is nothing of type %q here", w.Type)
+		d.warn(v.Offset, "has no effect: there is nothing of type %q here", w.Type)
 	case !known:
-		d.warn(v.At, "has no effect: type %q is none of key, keyprefix, services, nodes, service, checks and event", w.Type)
+		d.warn(v.Offset, "has no effect: type %q is none of key, keyprefix, services, nodes, service, checks and event", w.Type)
 	case value == "":
-		d.warn(v.At, "has no effect: a watch of type %q needs to know which", w.Type)
+		d.warn(v.Offset, "has no effect: a watch of type %q needs to know which", w.Type)
 	case w.Type == "checks" && w.Service != "" && w.State != "":
-		d.warn(v.At, "has no effect: a watch of checks takes service or state, not both; use service with a filter on Status")
+		d.warn(v.Offset, "has no effect: a watch of checks takes service or state, not both; use service with a filter on Status")
 	case len(w.Args) == 0 && w.Shell == "" && w.HTTP.URL == "":
-		d.warn(v.At, "has no effect: a watch needs args, the command to run, or http_handler_config")
+		d.warn(v.Offset, "has no effect: a watch needs args, the command to run, or http_handler_config")
 	default:
 		c.Watches = append(c.Watches, w)
 	}
 }
 
 // stringOrList reads a list with list, and any other value with one.
-func stringOrList(one, list setting) setting {
+func stringOrList(single, list setting) setting {
 	return setting{form: "string or list of strings", set: func(d *decoder, v *hcl.Value) {
 		if v.Kind == hcl.List {
 			list.set(d, v)
 		} else {
-			one.set(d, v)
+			single.set(d, v)
 		}
 	}}
 }
@@ -88,16 +88,16 @@ func watchKeys(w *Watch) table {
 	})
 	command := secret(stringOrList(text(&w.Shell), setting{set: func(d *decoder, v *hcl.Value) {
 		w.Args = nil // args and handler do not add up
-		textList(&w.Args).set(d, v)
+		stringList(&w.Args).set(d, v)
 	}}))
 	header := func(d *decoder, key string, v *hcl.Value) {
 		var values []string
-		textList(&values).set(d, v)
+		stringList(&values).set(d, v)
 		w.HTTP.Header[http.CanonicalHeaderKey(key)] = values
 	}
 	handlerType := "" // said by the other keys too
 	return table{
-		"type": text(&w.Type), "key": text(&w.Key), "prefix": text(&w.Prefix), "service": text(&w.Service), "tag": stringOrList(tag, each(tag)),
+		"type": text(&w.Type), "key": text(&w.Key), "prefix": text(&w.Prefix), "service": text(&w.Service), "tag": stringOrList(tag, listOf(tag)),
 		"passingonly": boolean(&w.PassingOnly), "state": text(&w.State), "name": text(&w.Event), "filter": text(&w.Filter),
 		"stale": boolean(&w.Stale), "token": secret(text(&w.Token)), "datacenter": text(&w.Datacenter),
 		"args": command, "handler": command, "handler_type": text(&handlerType),

@@ -20,8 +20,8 @@ type File struct {
 // fileMode lets only the owner read a file, because some contain secrets.
 const fileMode = 0o600
 
-// syncAtOnce is how many files are written at the same time.
-const syncAtOnce = 16
+// maxConcurrentWrites is how many files are written at the same time.
+const maxConcurrentWrites = 16
 
 // Replace replaces a file in one step and makes it durable.
 func Replace(path string, b []byte) error { return ReplaceAll(File{path, b}) }
@@ -35,18 +35,18 @@ func Replace(path string, b []byte) error { return ReplaceAll(File{path, b}) }
 func ReplaceAll(files ...File) error {
 	unchanged := make([]bool, len(files))
 	errs := make([]error, len(files))
-	places := make(chan struct{}, syncAtOnce)
-	var writing sync.WaitGroup
+	slots := make(chan struct{}, maxConcurrentWrites)
+	var wg sync.WaitGroup
 	for i, f := range files {
-		places <- struct{}{}
-		writing.Go(func() {
+		slots <- struct{}{}
+		wg.Go(func() {
 			if unchanged[i] = syncIfSame(f); !unchanged[i] {
 				errs[i] = writeFile(f.Path+".tmp", f.Data)
 			}
-			<-places
+			<-slots
 		})
 	}
-	writing.Wait()
+	wg.Wait()
 	err := errors.Join(errs...)
 	dirs := map[string]bool{}
 	for i, f := range files {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestReplaceWritesOnlyWhatDiffers(t *testing.T) {
+func TestReplaceSkipsUnchangedFile(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("files have no Unix modes")
 	}

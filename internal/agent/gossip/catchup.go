@@ -22,7 +22,7 @@ import (
 // keyring.History, and applies what it has missed.
 //
 // It asks for the history by listing the keys twice in one conversation
-// (keytalk.go). The second reply is then followed by a frame with the history. A
+// (keyring_rpc.go). The second reply is then followed by a frame with the history. A
 // release without histories answers both requests and closes the connection.
 
 // HistorySuffix turns the name of a keyring file into that of its history. The
@@ -70,23 +70,23 @@ func (g *Guard) commit(next *keyring.Ring, history keyring.History) error {
 }
 
 func (g *Guard) wasRemoved(k keyring.Key) bool {
-	g.change.Lock()
-	defer g.change.Unlock()
+	g.ringMu.Lock()
+	defer g.ringMu.Unlock()
 	return g.history.Removed(k)
 }
 
 // sendHistory writes the frame that follows the reply with the given nonce.
-func (g *Guard) sendHistory(c net.Conn, reply keyring.Nonce) {
-	g.change.Lock()
+func (g *Guard) sendHistory(c net.Conn, replyNonce keyring.Nonce) {
+	g.ringMu.Lock()
 	b := keyring.AppendHistory(nil, g.history)
-	g.change.Unlock()
-	b, _ = g.seal(keyring.Control, reply, b)
+	g.ringMu.Unlock()
+	b, _ = g.seal(keyring.Control, replyNonce, b)
 	c.Write(wire.AppendFrame(nil, b))
 }
 
 // catchUp applies the removals that the member at an address knows of. It
 // encrypts its requests with the primary key of under.
-func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPort, under *keyring.Ring) error {
+func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPort, ring *keyring.Ring) error {
 	c, err := dialGossip(ctx, n, to)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 	var reply keyring.Reply
 	var nonce keyring.Nonce
 	for range 2 {
-		if reply, nonce, err = g.turnUnder(under, c, nonce, keyring.Request{Op: keyring.List}); err != nil {
+		if reply, nonce, err = g.roundTripWith(ring, c, nonce, keyring.Request{Op: keyring.List}); err != nil {
 			return err
 		}
 	}
@@ -103,26 +103,26 @@ func (g *Guard) catchUp(ctx context.Context, n network.Network, to netip.AddrPor
 	if err != nil {
 		return err
 	}
-	if b, _, err = g.openWith(under, keyring.Control, nonce, b); err != nil {
+	if b, _, err = g.openWith(ring, keyring.Control, nonce, b); err != nil {
 		return err
 	}
-	theirs, err := keyring.DecodeHistory(b)
+	peerHistory, err := keyring.DecodeHistory(b)
 	if err != nil {
 		return err
 	}
-	g.learn(reply.Keys, theirs)
+	g.applyHistory(reply.Keys, peerHistory)
 	if g.twin != nil && g.twin.HasKeys() { // as in Do; its own pool may be out of reach
-		g.twin.learn(reply.Keys, theirs)
+		g.twin.applyHistory(reply.Keys, peerHistory)
 	}
 	return nil
 }
 
-// learn applies what this guard has missed of another member's keys and history.
-func (g *Guard) learn(keys []keyring.Key, theirs keyring.History) {
-	g.change.Lock()
-	defer g.change.Unlock()
+// applyHistory applies what this guard has missed of another member's keys and history.
+func (g *Guard) applyHistory(keys []keyring.Key, peerHistory keyring.History) {
+	g.ringMu.Lock()
+	defer g.ringMu.Unlock()
 	r := g.ring.Load()
-	next, history := r.CatchUp(g.history, keys, theirs)
+	next, history := r.CatchUp(g.history, keys, peerHistory)
 	if next != r {
 		g.spare.Store(nil) // it was made from the old ring
 		g.log.Info("gossip: applying keyring changes that this agent has missed", "label", g.label)

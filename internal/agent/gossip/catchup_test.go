@@ -26,10 +26,10 @@ func TestAgentsThatMissedTheSameRotationCatchUp(t *testing.T) {
 		t.Fatal(err)
 	}
 	b, _ := other.seal(keyring.Datagram, keyring.Nonce{}, []byte("\x01gossip"))
-	if _, ok := g.datagram(somebody, b); !ok {
+	if _, ok := g.openDatagram(peerAddr, b); !ok {
 		t.Fatal("the other agent was not understood")
 	}
-	g.replacePrimary(t.Context(), network.System, controlPort(t, member), g.ring.Load())
+	g.replacePrimary(t.Context(), network.System, serveKeyringPort(t, member), g.ring.Load())
 	if !slices.Equal(g.Keys(), []keyring.Key{next}) {
 		t.Errorf("it has %d keys; the old one: %t", len(g.Keys()), g.ring.Load().Has(old))
 	}

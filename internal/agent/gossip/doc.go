@@ -5,7 +5,7 @@
 //	pool := gossip.NewPool(clock, core, port, gossip.Join{Targets: servers}, gossip.Events{}, log)
 //	go pool.Loop.Run(ctx)
 //	go pool.Run(ctx)
-//	err = pool.JoinGroup(ctx, func() {})
+//	err = pool.JoinCluster(ctx, func() {})
 //
 // A datagram comes in like this; an exchange over TCP takes the same way and
 // back:
@@ -17,6 +17,6 @@
 // own.
 //
 // The keys that encrypt gossip can be changed while the cluster runs:
-// keytalk.go has the conversation about them, ringfile.go keeps them over a
+// keyring_rpc.go has the conversation about them, ringfile.go keeps them over a
 // restart.
 package gossip

@@ -38,28 +38,28 @@ type Guard struct {
 	lateSpare *keyring.Ring
 	lateUntil time.Time
 	// These two serve to encrypt a running cluster step by step. First, all
-	// agents get a key, SendClear and TakeClear. Then SendClear is removed from
-	// all of them, and then TakeClear.
-	sendClear, takeClear bool
-	rejectClear          atomic.Bool               // overrides takeClear
-	twin                 *Guard                    // guards this agent's other pool; its ring changes with this one; may be nil
-	save                 func(*keyring.Ring) error // writes a new ring to disk; nil if it is kept in memory only
-	random               entropy.Source
-	log                  *slog.Logger
+	// agents get a key, SendClear and AcceptClear. Then SendClear is removed from
+	// all of them, and then AcceptClear.
+	sendClear, acceptClear bool
+	rejectClear            atomic.Bool               // overrides acceptClear
+	twin                   *Guard                    // guards this agent's other pool; its ring changes with this one; may be nil
+	save                   func(*keyring.Ring) error // writes a new ring to disk; nil if it is kept in memory only
+	random                 entropy.Source
+	log                    *slog.Logger
 
 	mu     sync.Mutex
 	recent keyring.Recent // the nonces of recent datagrams
-	drops  map[string]*drop
+	drops  map[string]*dropCounter
 
-	change      sync.Mutex      // held while the ring is changed; guards history
+	ringMu      sync.Mutex      // held while the ring is changed; guards history
 	history     keyring.History // of removed keys; see catchup.go
 	historyFile string
 
 	readOnly bool // see Encryption.ReadOnly
 }
 
-// drop counts the messages that were dropped for one reason.
-type drop struct {
+// dropCounter counts the messages that were dropped for one reason.
+type dropCounter struct {
 	total uint64
 	limit.Warning
 }
@@ -79,30 +79,30 @@ var dropReasons = []string{dropClear, dropNoKey, dropKey, dropMalformed, dropOve
 
 // Encryption says how a pool's gossip is protected.
 type Encryption struct {
-	Label                string         // names the pool; messages of other pools cannot be decrypted
-	Key                  keyring.Key    // zero: use the keys in File, or do not encrypt
-	File                 string         // keeps the keys; "" means no file
-	HistoryFile          string         // records which keys were removed; "" means no file
-	SendClear, TakeClear bool           // send or accept messages that are not encrypted; see Guard
-	Rand                 entropy.Source // provides the nonces
-	ReadOnly             bool           // never write File
+	Label                  string         // names the pool; messages of other pools cannot be decrypted
+	Key                    keyring.Key    // zero: use the keys in File, or do not encrypt
+	File                   string         // keeps the keys; "" means no file
+	HistoryFile            string         // records which keys were removed; "" means no file
+	SendClear, AcceptClear bool           // send or accept messages that are not encrypted; see Guard
+	Rand                   entropy.Source // provides the nonces
+	ReadOnly               bool           // never write File
 }
 
 // NewGuard returns the guard of a pool.
 func NewGuard(e Encryption, log *slog.Logger) (*Guard, error) {
 	g := newGuard(e.Label, log)
 	g.readOnly = e.ReadOnly
-	g.sendClear, g.takeClear, g.random = e.SendClear, e.TakeClear, e.Rand
+	g.sendClear, g.acceptClear, g.random = e.SendClear, e.AcceptClear, e.Rand
 	if err := g.loadHistory(e.HistoryFile); err != nil {
 		return nil, err
 	}
 	return g, g.loadRing(e.File, e.Key)
 }
 
-// RejectClear overrides Encryption.TakeClear, in both pools, while yes is true.
-func (g *Guard) RejectClear(yes bool) {
-	if g.rejectClear.Store(yes); g.twin != nil {
-		g.twin.rejectClear.Store(yes)
+// RejectClear overrides Encryption.AcceptClear, in both pools, while yes is true.
+func (g *Guard) RejectClear(reject bool) {
+	if g.rejectClear.Store(reject); g.twin != nil {
+		g.twin.rejectClear.Store(reject)
 	}
 }
 
@@ -132,12 +132,12 @@ func (g *Guard) Keys() []keyring.Key {
 func (g *Guard) Encrypts() bool { return g.HasKeys() && !g.sendClear }
 
 func newGuard(label string, log *slog.Logger) *Guard {
-	return &Guard{label: label, log: log, drops: map[string]*drop{}}
+	return &Guard{label: label, log: log, drops: map[string]*dropCounter{}}
 }
 
-// Fitting returns how many bytes a message may have before encryption, so that
+// MaxPlaintext returns how many bytes a message may have before encryption, so that
 // it has at most size bytes on the wire.
-func (g *Guard) Fitting(size int) int {
+func (g *Guard) MaxPlaintext(size int) int {
 	if g.ring.Load() == nil {
 		return size
 	}
@@ -167,8 +167,8 @@ func (g *Guard) sealWith(r *keyring.Ring, kind keyring.Kind, previous keyring.No
 // adopt makes the spare ring the ring, because another member has answered
 // under its key.
 func (g *Guard) adopt(spare *keyring.Ring) {
-	g.change.Lock()
-	defer g.change.Unlock()
+	g.ringMu.Lock()
+	defer g.ringMu.Unlock()
 	if !g.spare.CompareAndSwap(spare, nil) {
 		return
 	}
@@ -181,11 +181,11 @@ func (g *Guard) adopt(spare *keyring.Ring) {
 	}
 }
 
-// A refusal says why a message was dropped. It has a reason for the counters
+// A dropError says why a message was dropped. It has a reason for the counters
 // and a text for people.
-type refusal struct{ reason, text string }
+type dropError struct{ reason, text string }
 
-func (e *refusal) Error() string { return e.text }
+func (e *dropError) Error() string { return e.text }
 
 // open authenticates and decrypts a message.
 func (g *Guard) open(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce, error) {
@@ -200,37 +200,37 @@ func (g *Guard) open(kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byt
 func (g *Guard) openWith(r *keyring.Ring, kind keyring.Kind, previous keyring.Nonce, b []byte) ([]byte, keyring.Nonce, error) {
 	_, sealed := keyring.IsSealed(b)
 	switch {
-	case !sealed && kind != keyring.Control && (r == nil || g.takeClear && !g.rejectClear.Load()):
+	case !sealed && kind != keyring.Control && (r == nil || g.acceptClear && !g.rejectClear.Load()):
 		return b, keyring.Nonce{}, nil
 	case r == nil && sealed:
-		return nil, keyring.Nonce{}, &refusal{dropNoKey, "it is encrypted, and this agent has no key: start it with -encrypt"}
+		return nil, keyring.Nonce{}, &dropError{dropNoKey, "it is encrypted, and this agent has no key: start it with -encrypt"}
 	case !sealed:
-		return nil, keyring.Nonce{}, &refusal{dropClear, "it is not encrypted, and this agent takes only what is: start the other agent with -encrypt"}
+		return nil, keyring.Nonce{}, &dropError{dropClear, "it is not encrypted, and this agent takes only what is: start the other agent with -encrypt"}
 	}
 	plain, n, err := r.Open(g.context(kind, previous), b)
 	switch {
 	case errors.Is(err, keyring.ErrKey):
-		return nil, n, &refusal{dropKey, "it cannot be decrypted: another -encrypt key, or another datacenter?"}
+		return nil, n, &dropError{dropKey, "it cannot be decrypted: another -encrypt key, or another datacenter?"}
 	case err != nil:
-		return nil, n, &refusal{dropMalformed, err.Error()}
+		return nil, n, &dropError{dropMalformed, err.Error()}
 	}
 	return plain, n, nil
 }
 
-// datagram decrypts a datagram that has arrived. It counts those that it
+// openDatagram decrypts a datagram that has arrived. It counts those that it
 // refuses.
-func (g *Guard) datagram(from netip.AddrPort, b []byte) (plain []byte, ok bool) {
+func (g *Guard) openDatagram(from netip.AddrPort, b []byte) (plain []byte, ok bool) {
 	if len(b) > swim.MaxPacket+keyring.Overhead {
-		g.refuse(from, &refusal{dropOversized, fmt.Sprintf("it has more than %d bytes", swim.MaxPacket)})
+		g.recordDrop(from, &dropError{dropOversized, fmt.Sprintf("it has more than %d bytes", swim.MaxPacket)})
 		return nil, false
 	}
 	plain, n, err := g.open(keyring.Datagram, keyring.Nonce{}, b)
 	if err != nil {
-		g.refuse(from, err)
+		g.recordDrop(from, err)
 		return nil, false
 	}
 	if n != (keyring.Nonce{}) && !g.isNew(n) {
-		g.refuse(from, &refusal{dropReplay, "it came a second time"})
+		g.recordDrop(from, &dropError{dropReplay, "it came a second time"})
 		return nil, false
 	}
 	return plain, true
@@ -242,26 +242,26 @@ func (g *Guard) isNew(n keyring.Nonce) bool {
 	return g.recent.Add(n)
 }
 
-// refuse counts a dropped message, and logs it at most once a minute for each
+// recordDrop counts a dropped message, and logs it at most once a minute for each
 // reason.
-func (g *Guard) refuse(from netip.AddrPort, err error) {
-	var why *refusal
-	if !errors.As(err, &why) {
+func (g *Guard) recordDrop(from netip.AddrPort, err error) {
+	var dropErr *dropError
+	if !errors.As(err, &dropErr) {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	d := g.drops[why.reason]
+	d := g.drops[dropErr.reason]
 	if d == nil {
-		d = &drop{}
-		g.drops[why.reason] = d
+		d = &dropCounter{}
+		g.drops[dropErr.reason] = d
 	}
 	d.total++
-	if why.reason == dropReplay {
+	if dropErr.reason == dropReplay {
 		return // do not log it: networks may also deliver a datagram twice
 	}
 	if times := d.Count(); times > 0 {
-		g.log.Warn("gossip: dropped: "+why.text, "from", from.Addr(), "times", times)
+		g.log.Warn("gossip: dropped: "+dropErr.text, "from", from.Addr(), "times", times)
 	}
 }
 

@@ -43,36 +43,36 @@ func testGuard(t testing.TB, label string, keys ...keyring.Key) (*Guard, *bytes.
 	return g, &out
 }
 
-var somebody = netip.MustParseAddrPort("10.0.0.7:8301")
+var peerAddr = netip.MustParseAddrPort("10.0.0.7:8301")
 
 // The test checks which agents understand each other. A datagram that is not
 // understood must be logged once.
 func TestDatagramsBetweenAgents(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
-	open := func(g *Guard) *Guard { g.takeClear = true; return g }
-	mute := func(g *Guard) *Guard { g.sendClear = true; return g }
-	with := func(label string, keys ...keyring.Key) *Guard { g, _ := testGuard(t, label, keys...); return g }
+	acceptingClear := func(g *Guard) *Guard { g.acceptClear = true; return g }
+	sendingClear := func(g *Guard) *Guard { g.sendClear = true; return g }
+	guard := func(label string, keys ...keyring.Key) *Guard { g, _ := testGuard(t, label, keys...); return g }
 	for _, c := range []struct {
 		name     string
 		from, to *Guard
 		dropped  string
 	}{
-		{"both in the clear", with("dc1"), with("dc1"), ""},
-		{"the same key", with("dc1", k1), with("dc1", k1), ""},
-		{"an older key", with("dc1", k1), with("dc1", k2, k1), ""},
-		{"another key", with("dc1", k1), with("dc1", k2), dropKey},
-		{"another datacenter", with("dc1", k1), with("dc2", k1), dropKey},
-		{"no key here", with("dc1", k1), with("dc1"), dropNoKey},
-		{"no key there", with("dc1"), with("dc1", k1), dropClear},
-		{"upgrade, first step: a key, and both off", mute(with("dc1", k1)), with("dc1"), ""},
-		{"upgrade, first step, the other way", with("dc1"), open(with("dc1", k1)), ""},
-		{"upgrade, second step: outgoing on", with("dc1", k1), open(mute(with("dc1", k1))), ""},
-		{"upgrade, third step: incoming on", with("dc1", k1), with("dc1", k1), ""},
-		{"upgrade, too early", mute(with("dc1", k1)), with("dc1", k1), dropClear},
+		{"both in the clear", guard("dc1"), guard("dc1"), ""},
+		{"the same key", guard("dc1", k1), guard("dc1", k1), ""},
+		{"an older key", guard("dc1", k1), guard("dc1", k2, k1), ""},
+		{"another key", guard("dc1", k1), guard("dc1", k2), dropKey},
+		{"another datacenter", guard("dc1", k1), guard("dc2", k1), dropKey},
+		{"no key here", guard("dc1", k1), guard("dc1"), dropNoKey},
+		{"no key there", guard("dc1"), guard("dc1", k1), dropClear},
+		{"upgrade, first step: a key, and both off", sendingClear(guard("dc1", k1)), guard("dc1"), ""},
+		{"upgrade, first step, the other way", guard("dc1"), acceptingClear(guard("dc1", k1)), ""},
+		{"upgrade, second step: outgoing on", guard("dc1", k1), acceptingClear(sendingClear(guard("dc1", k1))), ""},
+		{"upgrade, third step: incoming on", guard("dc1", k1), guard("dc1", k1), ""},
+		{"upgrade, too early", sendingClear(guard("dc1", k1)), guard("dc1", k1), dropClear},
 	} {
 		b, _ := c.from.seal(keyring.Datagram, keyring.Nonce{}, []byte("\x01gossip"))
 		for range 3 {
-			got, ok := c.to.datagram(somebody, bytes.Clone(b))
+			got, ok := c.to.openDatagram(peerAddr, bytes.Clone(b))
 			if c.dropped == "" && (!ok || string(got) != "\x01gossip") {
 				t.Errorf("%s: got %q", c.name, got)
 			}
@@ -98,13 +98,13 @@ func TestDatagramsBetweenAgents(t *testing.T) {
 // For each reason, one line a minute must say what to do. It must not contain a
 // key.
 func TestDroppedGossipIsLoggedOnce(t *testing.T) {
-	theirs, _ := testGuard(t, "dc1", testKey(t, 'S'))
-	ours, log := testGuard(t, "dc1", testKey(t, 'T'))
+	sender, _ := testGuard(t, "dc1", testKey(t, 'S'))
+	receiver, log := testGuard(t, "dc1", testKey(t, 'T'))
 	for i := range 50 {
-		b, _ := theirs.seal(keyring.Datagram, keyring.Nonce{}, []byte{byte(i)})
-		ours.datagram(somebody, b)
+		b, _ := sender.seal(keyring.Datagram, keyring.Nonce{}, []byte{byte(i)})
+		receiver.openDatagram(peerAddr, b)
 	}
-	ours.datagram(somebody, []byte("\x01clear"))
+	receiver.openDatagram(peerAddr, []byte("\x01clear"))
 	if n := strings.Count(log.String(), "\n"); n != 2 {
 		t.Errorf("%d lines:\n%s", n, log)
 	}
@@ -122,13 +122,13 @@ func TestDroppedGossipIsLoggedOnce(t *testing.T) {
 func TestReplayedAndOversizedDatagramsAreDropped(t *testing.T) {
 	g, _ := testGuard(t, "dc1", testKey(t, 1))
 	b, _ := g.seal(keyring.Datagram, keyring.Nonce{}, []byte("once"))
-	if _, ok := g.datagram(somebody, b); !ok {
+	if _, ok := g.openDatagram(peerAddr, b); !ok {
 		t.Fatal("the first was dropped")
 	}
-	if _, ok := g.datagram(somebody, b); ok || g.Dropped()[dropReplay] != 1 {
+	if _, ok := g.openDatagram(peerAddr, b); ok || g.Dropped()[dropReplay] != 1 {
 		t.Error("the replay was taken")
 	}
-	if _, ok := g.datagram(somebody, make([]byte, swim.MaxPacket+keyring.Overhead+1)); ok || g.Dropped()[dropOversized] != 1 {
+	if _, ok := g.openDatagram(peerAddr, make([]byte, swim.MaxPacket+keyring.Overhead+1)); ok || g.Dropped()[dropOversized] != 1 {
 		t.Error("an oversized datagram was taken")
 	}
 }
@@ -136,14 +136,14 @@ func TestReplayedAndOversizedDatagramsAreDropped(t *testing.T) {
 // An encrypted datagram must not be longer than an unencrypted one may be.
 func TestGossipFitsOnTheWire(t *testing.T) {
 	g, _ := testGuard(t, "dc1", testKey(t, 1))
-	b, _ := g.seal(keyring.Datagram, keyring.Nonce{}, make([]byte, g.Fitting(1400)))
+	b, _ := g.seal(keyring.Datagram, keyring.Nonce{}, make([]byte, g.MaxPlaintext(1400)))
 	if len(b) != 1400 {
 		t.Errorf("%d bytes", len(b))
 	}
 }
 
-// controlPort serves conversations about keys and nothing else.
-func controlPort(t *testing.T, g *Guard) netip.AddrPort {
+// serveKeyringPort serves conversations about keys and nothing else.
+func serveKeyringPort(t *testing.T, g *Guard) netip.AddrPort {
 	t.Helper()
 	port, err := Listen(network.System, netip.MustParseAddrPort("127.0.0.1:0"), g, g.log)
 	if err != nil {
@@ -155,13 +155,13 @@ func controlPort(t *testing.T, g *Guard) netip.AddrPort {
 }
 
 // An attacker records how an operator changes the keys, and replays it later.
-func TestRecordedConversationChangesNothing(t *testing.T) {
+func TestReplayedKeyChangeHasNoEffect(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	member, _ := testGuard(t, "dc1", k1, k2)
 	operator, _ := testGuard(t, "dc1", k1, k2)
-	at := controlPort(t, member)
+	addr := serveKeyringPort(t, member)
 
-	c, err := net.Dial("tcp", at.String())
+	c, err := net.Dial("tcp", addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,11 +172,11 @@ func TestRecordedConversationChangesNothing(t *testing.T) {
 		b, n := operator.seal(keyring.Control, previous, keyring.AppendRequest(nil, req))
 		recorded[i] = b
 		c.Write(wire.AppendFrame(nil, b))
-		answer, err := wire.ReadFrame(c, nil, maxControl)
+		reply, err := wire.ReadFrame(c, nil, maxControl)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, previous, err = operator.open(keyring.Control, n, answer); err != nil {
+		if _, previous, err = operator.open(keyring.Control, n, reply); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -185,7 +185,7 @@ func TestRecordedConversationChangesNothing(t *testing.T) {
 	}
 	member.Do(keyring.Request{Op: keyring.Use, Key: k1})
 
-	attacker, err := net.Dial("tcp", at.String())
+	attacker, err := net.Dial("tcp", addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,13 +199,13 @@ func TestRecordedConversationChangesNothing(t *testing.T) {
 		}
 	}
 	// Nor without the first one.
-	alone, err := net.Dial("tcp", at.String())
+	secondOnly, err := net.Dial("tcp", addr.String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer alone.Close()
-	alone.Write(wire.AppendFrame(nil, recorded[1]))
-	if _, err := wire.ReadFrame(alone, nil, maxControl); err == nil {
+	defer secondOnly.Close()
+	secondOnly.Write(wire.AppendFrame(nil, recorded[1]))
+	if _, err := wire.ReadFrame(secondOnly, nil, maxControl); err == nil {
 		t.Error("the change alone was answered")
 	}
 	if member.ring.Load().Primary() != k1 {
@@ -215,16 +215,16 @@ func TestRecordedConversationChangesNothing(t *testing.T) {
 
 // A change must be refused as the first request, even if the sender has the
 // key.
-func TestAChangeNeedsAConversation(t *testing.T) {
+func TestKeyChangeRequiresPrecedingList(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	member, _ := testGuard(t, "dc1", k1)
 	operator, _ := testGuard(t, "dc1", k1)
-	c, err := net.Dial("tcp", controlPort(t, member).String())
+	c, err := net.Dial("tcp", serveKeyringPort(t, member).String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if _, _, err := operator.turn(c, keyring.Nonce{}, keyring.Request{Op: keyring.Install, Key: k2}); err == nil {
+	if _, _, err := operator.roundTrip(c, keyring.Nonce{}, keyring.Request{Op: keyring.Install, Key: k2}); err == nil {
 		t.Error("it was answered")
 	}
 	if member.ring.Load().Has(k2) {
@@ -236,7 +236,7 @@ func TestAChangeNeedsAConversation(t *testing.T) {
 // messages without encryption.
 func TestKeysAreAlwaysSentEncrypted(t *testing.T) {
 	g, _ := testGuard(t, "dc1", testKey(t, 1))
-	g.sendClear, g.takeClear = true, true
+	g.sendClear, g.acceptClear = true, true
 	secret := keyring.AppendReply(nil, keyring.Reply{Keys: []keyring.Key{testKey(t, 'S')}})
 	if _, _, err := g.open(keyring.Control, keyring.Nonce{}, secret); err == nil {
 		t.Error("a reply in the clear was taken")
@@ -248,16 +248,16 @@ func TestKeysAreAlwaysSentEncrypted(t *testing.T) {
 
 // The file must keep the keys over a restart, be readable for its owner only,
 // and take precedence over the configured key.
-func TestKeyringFileKeepsTheRing(t *testing.T) {
+func TestKeyringFilePersistsKeys(t *testing.T) {
 	path := filepath.Join(t.TempDir(), RingLAN)
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	first, _ := testGuard(t, "dc1")
 	if err := first.loadRing(path, k1); err != nil {
 		t.Fatal(err)
 	}
-	for _, q := range []keyring.Request{{Op: keyring.Install, Key: k2}, {Op: keyring.Use, Key: k2}} {
-		if p := first.Do(q); p.Err != "" {
-			t.Fatal(p.Err)
+	for _, req := range []keyring.Request{{Op: keyring.Install, Key: k2}, {Op: keyring.Use, Key: k2}} {
+		if reply := first.Do(req); reply.Err != "" {
+			t.Fatal(reply.Err)
 		}
 	}
 	info, err := os.Stat(path)
@@ -277,8 +277,8 @@ func TestKeyringFileKeepsTheRing(t *testing.T) {
 	// What cannot be written is not used: a restart would forget it.
 	os.RemoveAll(filepath.Dir(path))
 	os.WriteFile(filepath.Dir(path), nil, 0o600)
-	if p := second.Do(keyring.Request{Op: keyring.Use, Key: k1}); p.Err == "" || second.ring.Load().Primary() != k2 {
-		t.Errorf("with the directory gone: %q", p.Err)
+	if reply := second.Do(keyring.Request{Op: keyring.Use, Key: k1}); reply.Err == "" || second.ring.Load().Primary() != k2 {
+		t.Errorf("with the directory gone: %q", reply.Err)
 	}
 }
 
@@ -301,8 +301,8 @@ func TestBadKeyringFileIsAnError(t *testing.T) {
 	}
 }
 
-// TestExchangeOnlyWithTheKey: what the core asks for on streams, encrypted.
-func TestExchangeOnlyWithTheKey(t *testing.T) {
+// TestExchangeRequiresMatchingKey: what the core asks for on streams, encrypted.
+func TestExchangeRequiresMatchingKey(t *testing.T) {
 	k1, k2 := testKey(t, 1), testKey(t, 2)
 	server, _ := testGuard(t, "dc1", k1)
 	port, err := Listen(network.System, netip.MustParseAddrPort("127.0.0.1:0"), server, server.log)
@@ -321,12 +321,12 @@ func TestExchangeOnlyWithTheKey(t *testing.T) {
 		ok   bool
 	}{{[]keyring.Key{k1}, true}, {[]keyring.Key{k2}, false}, {nil, false}} {
 		g, _ := testGuard(t, "dc1", c.keys...)
-		asker := &Port{net: network.System, Guard: g, log: g.log}
-		b, err := asker.exchange(t.Context(), swim.Stream{To: to, Data: []byte("\x01hello")})
+		client := &Port{net: network.System, Guard: g, log: g.log}
+		b, err := client.exchange(t.Context(), swim.Stream{To: to, Data: []byte("\x01hello")})
 		if ok := err == nil && string(b) == "re: \x01hello"; ok != c.ok {
 			t.Errorf("%v: %q, %v", c.keys, b, err)
 		}
-		if !c.ok && err != errRefused {
+		if !c.ok && err != errRejected {
 			t.Errorf("%v: %v", c.keys, err)
 		}
 	}
@@ -334,9 +334,9 @@ func TestExchangeOnlyWithTheKey(t *testing.T) {
 
 // The configured key is tried only for exchanges that this agent begins, and
 // only until it has understood another member.
-func TestConfiguredKeyIsTriedWhenTheRingIsRefused(t *testing.T) {
-	before, now := testKey(t, 1), testKey(t, 2)
-	server, _ := testGuard(t, "dc1", now)
+func TestFallsBackToConfiguredKeyWhenRingIsRejected(t *testing.T) {
+	oldKey, newKey := testKey(t, 1), testKey(t, 2)
+	server, _ := testGuard(t, "dc1", newKey)
 	port, err := Listen(network.System, netip.MustParseAddrPort("127.0.0.1:0"), server, server.log)
 	if err != nil {
 		t.Fatal(err)
@@ -345,18 +345,18 @@ func TestConfiguredKeyIsTriedWhenTheRingIsRefused(t *testing.T) {
 	defer port.tcp.Close()
 	port.Stream = func(context.Context, netip.AddrPort, []byte) ([]byte, error) { return []byte("\x01welcome"), nil }
 	go port.Run(t.Context())
-	ask := func(g *Guard) error {
+	send := func(g *Guard) error {
 		_, err := (&Port{net: network.System, Guard: g, log: g.log}).exchange(t.Context(), swim.Stream{To: port.tcp.Addr().(*net.TCPAddr).AddrPort(), Data: []byte("\x01hello")})
 		return err
 	}
 	path := filepath.Join(t.TempDir(), RingLAN)
-	away := func() *Guard {
-		old, _ := testGuard(t, "dc1", before)
+	newStaleGuard := func() *Guard {
+		old, _ := testGuard(t, "dc1", oldKey)
 		if err := writeRing(path, old.ring.Load()); err != nil {
 			t.Fatal(err)
 		}
 		g, _ := testGuard(t, "dc1")
-		if err := g.loadRing(path, now); err != nil {
+		if err := g.loadRing(path, newKey); err != nil {
 			t.Fatal(err)
 		}
 		return g
@@ -367,23 +367,23 @@ func TestConfiguredKeyIsTriedWhenTheRingIsRefused(t *testing.T) {
 		return b
 	}
 
-	g := away()
-	if _, ok := g.datagram(somebody, datagram(now)); ok {
+	g := newStaleGuard()
+	if _, ok := g.openDatagram(peerAddr, datagram(newKey)); ok {
 		t.Error("a stranger was let in by a key that is not in the ring")
 	}
-	if err := ask(g); err != nil {
+	if err := send(g); err != nil {
 		t.Errorf("it is not let in: %v", err)
 	}
-	kept, err := readRing(path, g.log)
-	if err != nil || kept.Primary() != now || !kept.Has(before) || g.ring.Load().Primary() != now {
+	saved, err := readRing(path, g.log)
+	if err != nil || saved.Primary() != newKey || !saved.Has(oldKey) || g.ring.Load().Primary() != newKey {
 		t.Errorf("the ring that is kept: %v", err)
 	}
 
-	g = away()
-	if _, ok := g.datagram(somebody, datagram(before)); !ok {
+	g = newStaleGuard()
+	if _, ok := g.openDatagram(peerAddr, datagram(oldKey)); !ok {
 		t.Fatal("what has the ring's key was not understood")
 	}
-	if err := ask(g); err != errRefused {
+	if err := send(g); err != errRejected {
 		t.Errorf("after it has understood others: %v", err)
 	}
 }
@@ -397,10 +397,10 @@ func FuzzGuard(f *testing.F) {
 	f.Add([]byte("\x01clear"))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		encrypted, _ := testGuard(t, "dc1", testKey(t, 1))
-		if got, ok := encrypted.datagram(somebody, in); ok && !bytes.Equal(in, b) {
+		if got, ok := encrypted.openDatagram(peerAddr, in); ok && !bytes.Equal(in, b) {
 			t.Fatalf("%x was taken as %q", in, got)
 		}
 		clear, _ := testGuard(t, "dc1")
-		clear.datagram(somebody, in)
+		clear.openDatagram(peerAddr, in)
 	})
 }

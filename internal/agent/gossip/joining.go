@@ -19,21 +19,21 @@ import (
 	"praetor/swim"
 )
 
-// known is what the agent remembers of its group over a restart.
-type known struct {
+// knownMembers is what the agent remembers of its group over a restart.
+type knownMembers struct {
 	Left  bool // the agent left in good order, so it does not rejoin by itself
 	Addrs []netip.AddrPort
 }
 
-func readKnown(path string) (k known, err error) {
+func readKnownMembers(path string) (k knownMembers, err error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return known{}, err
+		return knownMembers{}, err
 	}
 	return k, json.Unmarshal(b, &k)
 }
 
-func (k known) write(path string) error {
+func (k knownMembers) write(path string) error {
 	b, err := json.Marshal(k)
 	if err != nil {
 		return err
@@ -41,9 +41,9 @@ func (k known) write(path string) error {
 	return durable.Replace(path, b)
 }
 
-// rememberMembers keeps the file of known members up to date until ctx ends.
-func (p *Pool) rememberMembers(ctx context.Context) {
-	var last known
+// persistMembers keeps the file of known members up to date until ctx ends.
+func (p *Pool) persistMembers(ctx context.Context) {
+	var last knownMembers
 	if p.join.File == "" {
 		return
 	}
@@ -53,23 +53,23 @@ func (p *Pool) rememberMembers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		k := known{Addrs: join.Known(p.Members(), p.self.Name)}
+		k := knownMembers{Addrs: join.Known(p.Members(), p.self.Name)}
 		if len(k.Addrs) == 0 || slices.Equal(k.Addrs, last.Addrs) {
 			continue // without other members, the old file is more useful than an empty one
 		}
-		if err := p.remember(k); err != nil {
+		if err := p.saveMembers(k); err != nil {
 			p.log.Warn("agent: cannot remember the members for the next start", "error", err)
 		}
 		last = k
 	}
 }
 
-// remember writes the file for the next start. After the agent has left, it
+// saveMembers writes the file for the next start. After the agent has left, it
 // writes nothing more. Members still come and go while the news of the leave
 // spreads.
-func (p *Pool) remember(k known) error {
-	p.keeping.Lock()
-	defer p.keeping.Unlock()
+func (p *Pool) saveMembers(k knownMembers) error {
+	p.fileMu.Lock()
+	defer p.fileMu.Unlock()
 	if p.left {
 		return nil
 	}
@@ -79,9 +79,9 @@ func (p *Pool) remember(k known) error {
 
 const joinTimeout = 10 * time.Second // for one member, or for one DNS lookup
 
-// randomNear returns a random time near d. Without it, agents that were started
+// jitter returns a random time near d. Without it, agents that were started
 // together would ask at the same moment again and again.
-func (p *Pool) randomNear(d time.Duration) time.Duration { return d/2 + p.join.Rand.Duration(d) }
+func (p *Pool) jitter(d time.Duration) time.Duration { return d/2 + p.join.Rand.Duration(d) }
 
 // targets returns the addresses to join through: first the configured ones,
 // then those of the members known before the restart. An agent that left in
@@ -89,37 +89,37 @@ func (p *Pool) randomNear(d time.Duration) time.Duration { return d/2 + p.join.R
 func (p *Pool) targets() []string {
 	list := slices.Clone(p.join.Targets)
 	p.join.Rand.NewRand().Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	before, _ := readKnown(p.join.File)
-	if before.Left && !p.join.Rejoin {
+	saved, _ := readKnownMembers(p.join.File)
+	if saved.Left && !p.join.Rejoin {
 		return list
 	}
-	for _, addr := range before.Addrs {
+	for _, addr := range saved.Addrs {
 		list = append(list, addr.String())
 	}
 	return list
 }
 
-// JoinGroup joins through some of the targets. It tries again until one
+// JoinCluster joins through some of the targets. It tries again until one
 // answers. Then it keeps looking for parts of the group that do not know this
 // one. It calls asked once all targets that it asked have answered, or if there
 // are none. The error says why it gave up.
-func (p *Pool) JoinGroup(ctx context.Context, asked func()) error {
+func (p *Pool) JoinCluster(ctx context.Context, onContacted func()) error {
 	targets := p.targets()
 	var wait time.Duration
 	for attempt := 1; len(targets) > 0; attempt++ {
 		n, err := p.joinAny(ctx, targets)
 		if err == nil {
-			asked()
+			onContacted()
 		}
 		if n > 0 || err == nil { // without an error, this agent is the only target
 			p.log.Info("agent: joined the group", "through", n)
-			p.rejoinSplitGroups(ctx, targets)
+			p.mergeSplitPools(ctx, targets)
 			return nil
 		}
-		what := "agent: nobody to join answers, trying again"
+		msg := "agent: nobody to join answers, trying again"
 		var conflict *swim.ConflictError
 		if errors.As(err, &conflict) {
-			what = "agent: is not let in, trying again"
+			msg = "agent: is not let in, trying again"
 			err = fmt.Errorf("%w; %s", err, remedy(conflict))
 			if conflict.ID == p.self.ID { // another agent runs on a copy of this data directory
 				return err
@@ -129,15 +129,15 @@ func (p *Pool) JoinGroup(ctx context.Context, asked func()) error {
 			return fmt.Errorf("join: gave up after %d attempts: %w", attempt, err)
 		}
 		wait = join.Backoff(wait, p.join.Every)
-		pause := p.randomNear(wait)
-		p.log.Warn(what, "in", pause.Round(time.Millisecond), "error", err)
+		pause := p.jitter(wait)
+		p.log.Warn(msg, "in", pause.Round(time.Millisecond), "error", err)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 			return nil
 		}
 	}
-	asked()
+	onContacted()
 	return nil
 }
 
@@ -149,27 +149,27 @@ func remedy(e *swim.ConflictError) string {
 	return "if that node is gone, the name is free soon after it counts as failed; if not, give this agent another one with -node"
 }
 
-// rejoinSplitGroups unites groups that do not know each other. Two groups can
+// mergeSplitPools unites groups that do not know each other. Two groups can
 // form if agents are started all at once, or while the network is cut. A server
 // that left and came back may not know any member either. As long as the agent
-// runs, rejoinSplitGroups joins through each configured address at which it
+// runs, mergeSplitPools joins through each configured address at which it
 // knows no member. If no address is configured, it uses those of the members
 // known at the start.
-func (p *Pool) rejoinSplitGroups(ctx context.Context, before []string) {
+func (p *Pool) mergeSplitPools(ctx context.Context, initial []string) {
 	targets := p.join.Targets
 	if len(targets) == 0 {
-		targets = before
+		targets = initial
 	}
-	other := map[netip.AddrPort]bool{} // addresses at which a member answered that is known under another one
+	aliases := map[netip.AddrPort]bool{} // addresses at which a member answered that is known under another one
 	for {
 		select {
-		case <-time.After(p.randomNear(p.join.Every)):
+		case <-time.After(p.jitter(p.join.Every)):
 		case <-ctx.Done():
 			return
 		}
-		for _, addr := range p.missing(ctx, targets, other) {
+		for _, addr := range p.missingAddrs(ctx, targets, aliases) {
 			if err := p.joinAddr(ctx, addr); err == nil {
-				other[addr] = true
+				aliases[addr] = true
 				p.log.Info("agent: joined another part of the group", "through", addr)
 				break // the other addresses may belong to the same part
 			}
@@ -177,15 +177,15 @@ func (p *Pool) rejoinSplitGroups(ctx context.Context, before []string) {
 	}
 }
 
-// missing returns some of the targets' addresses that join.Missing selects.
-func (p *Pool) missing(ctx context.Context, targets []string, other map[netip.AddrPort]bool) (list []netip.AddrPort) {
+// missingAddrs returns some of the targets' addresses that join.Missing selects.
+func (p *Pool) missingAddrs(ctx context.Context, targets []string, aliases map[netip.AddrPort]bool) (list []netip.AddrPort) {
 	for _, t := range targets {
 		addrs, _ := p.resolve(ctx, t)
 		list = append(list, addrs...)
 	}
-	list = join.Missing(p.Members(), list, other)
+	list = join.Missing(p.Members(), list, aliases)
 	p.join.Rand.NewRand().Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
-	return list[:min(len(list), join.AtOnce)]
+	return list[:min(len(list), join.MaxConcurrent)]
 }
 
 // joinAny asks one target after the other, until enough have let this agent in.
@@ -193,19 +193,19 @@ func (p *Pool) missing(ctx context.Context, targets []string, other map[netip.Ad
 func (p *Pool) joinAny(ctx context.Context, targets []string) (n int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	answers := make(chan error, len(targets))
+	results := make(chan error, len(targets))
 	var errs []error
-	round := join.Round{Targets: len(targets), Enough: p.join.Enough}
+	round := join.Round{Targets: len(targets), Required: p.join.Enough}
 	for !round.Done() {
 		var stagger <-chan time.Time
 		if i, ok := round.Next(); ok {
-			go func() { answers <- p.joinOne(ctx, targets[i]) }()
+			go func() { results <- p.joinOne(ctx, targets[i]) }()
 			stagger = time.After(join.Stagger)
 		}
 		select {
-		case err := <-answers:
-			round.Ended(err == nil)
-			if !errors.Is(err, errItself) {
+		case err := <-results:
+			round.RecordResult(err == nil)
+			if !errors.Is(err, errSelf) {
 				errs = append(errs, err)
 			}
 		case <-stagger:
@@ -214,9 +214,9 @@ func (p *Pool) joinAny(ctx context.Context, targets []string) (n int, err error)
 	return round.Joined, errors.Join(errs...)
 }
 
-// errItself says that a target is this agent itself. That is common: the
+// errSelf says that a target is this agent itself. That is common: the
 // servers of a cluster are often started with the same list of all servers.
-var errItself = errors.New("it is this agent")
+var errSelf = errors.New("it is this agent")
 
 // joinOne joins through one target, "host" or "host:port". It tries the host's
 // addresses until an agent answers at one.
@@ -225,9 +225,9 @@ func (p *Pool) joinOne(ctx context.Context, target string) error {
 	if err != nil {
 		return fmt.Errorf("join %s: %w", target, err)
 	}
-	addrs = slices.DeleteFunc(addrs, p.isOwn)
+	addrs = slices.DeleteFunc(addrs, p.isOwnAddr)
 	if len(addrs) == 0 {
-		return errItself
+		return errSelf
 	}
 	var errs []error
 	for _, addr := range addrs {
@@ -240,14 +240,14 @@ func (p *Pool) joinOne(ctx context.Context, target string) error {
 	return errors.Join(errs...)
 }
 
-func (p *Pool) isOwn(addr netip.AddrPort) bool {
+func (p *Pool) isOwnAddr(addr netip.AddrPort) bool {
 	return slices.ContainsFunc(p.Members(), func(m swim.Member) bool { return m.Name == p.self.Name && m.Addr == addr })
 }
 
 func (p *Pool) joinAddr(ctx context.Context, addr netip.AddrPort) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	return p.ask(ctx, addr)
+	return p.requestJoin(ctx, addr)
 }
 
 // resolve returns the addresses of a target: "host", "host:port" or an IP
@@ -257,10 +257,10 @@ func (p *Pool) resolve(ctx context.Context, target string) ([]netip.AddrPort, er
 		return []netip.AddrPort{addr}, nil
 	}
 	host, port := target, uint16(p.join.Port)
-	if h, word, err := net.SplitHostPort(target); err == nil {
-		n, err := strconv.ParseUint(word, 10, 16)
+	if h, portText, err := net.SplitHostPort(target); err == nil {
+		n, err := strconv.ParseUint(portText, 10, 16)
 		if err != nil {
-			return nil, fmt.Errorf("port %q is not a number up to 65535", word)
+			return nil, fmt.Errorf("port %q is not a number up to 65535", portText)
 		}
 		host, port = h, uint16(n)
 	}
@@ -280,8 +280,8 @@ func (p *Pool) resolve(ctx context.Context, target string) ([]netip.AddrPort, er
 	return addrs, nil
 }
 
-// ask asks the agent at addr for its members and waits for the outcome.
-func (p *Pool) ask(ctx context.Context, addr netip.AddrPort) error {
+// requestJoin asks the agent at addr for its members and waits for the outcome.
+func (p *Pool) requestJoin(ctx context.Context, addr netip.AddrPort) error {
 	c := make(chan error, 1)
 	err := p.Loop.Post(ctx, func(now time.Duration) {
 		p.joins[addr] = append(p.joins[addr], c)
@@ -306,14 +306,14 @@ func (p *Pool) ask(ctx context.Context, addr netip.AddrPort) error {
 // JoinOne joins through one more target, "host" or "host:port". If the target
 // is this agent itself, it does nothing.
 func (p *Pool) JoinOne(ctx context.Context, target string) error {
-	if err := p.joinOne(ctx, target); !errors.Is(err, errItself) {
+	if err := p.joinOne(ctx, target); !errors.Is(err, errSelf) {
 		return err
 	}
 	return nil
 }
 
-// Knows reports whether the file at path remembers any members.
-func Knows(path string) bool {
-	k, _ := readKnown(path)
+// HasKnownMembers reports whether the file at path remembers any members.
+func HasKnownMembers(path string) bool {
+	k, _ := readKnownMembers(path)
 	return len(k.Addrs) > 0
 }

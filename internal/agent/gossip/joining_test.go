@@ -16,7 +16,7 @@ import (
 
 // An agent that was stopped or has crashed rejoins the members that it knew.
 // One that left in good order does so only with -rejoin.
-func TestAnAgentThatHasLeftRejoinsOnlyIfConfigured(t *testing.T) {
+func TestRejoinAfterLeaveOnlyIfConfigured(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gossip.json")
 	for _, c := range []struct {
 		left, rejoin bool
@@ -27,7 +27,7 @@ func TestAnAgentThatHasLeftRejoinsOnlyIfConfigured(t *testing.T) {
 		{true, false, []string{"seed"}},
 		{true, true, []string{"seed", "10.0.0.7:8301"}},
 	} {
-		k := known{Left: c.left, Addrs: []netip.AddrPort{netip.MustParseAddrPort("10.0.0.7:8301")}}
+		k := knownMembers{Left: c.left, Addrs: []netip.AddrPort{netip.MustParseAddrPort("10.0.0.7:8301")}}
 		if err := k.write(file); err != nil {
 			t.Fatal(err)
 		}
@@ -43,24 +43,24 @@ func TestAnAgentThatHasLeftRejoinsOnlyIfConfigured(t *testing.T) {
 
 // While an agent leaves, other members may come and go, for example when a
 // whole cluster is shut down. The agent must still remember that it has left.
-func TestTheAgentRemembersThatItHasLeft(t *testing.T) {
+func TestLeftFlagSurvivesMembershipChanges(t *testing.T) {
 	p := &Pool{
 		Loop: loop.New(loop.Clock{}), log: slog.New(slog.DiscardHandler),
 		join: Join{File: filepath.Join(t.TempDir(), "gossip.json")}, changed: make(chan struct{}),
 	}
 	close(p.Loop.Done) // nobody hears the good-bye
-	meet := func(addr string) {
+	setMember := func(addr string) {
 		p.members.Store(&[]swim.Member{{Name: addr, Addr: netip.MustParseAddrPort(addr)}})
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	go p.rememberMembers(ctx)
+	go p.persistMembers(ctx)
 	for _, addr := range []string{"10.0.0.7:8301", "10.0.0.8:8301"} {
-		meet(addr)
+		setMember(addr)
 		for range 2 { // it takes the second when it is through with the first
 			p.changed <- struct{}{}
 		}
-		k, err := readKnown(p.join.File)
+		k, err := readKnownMembers(p.join.File)
 		if want := addr == "10.0.0.8:8301"; err != nil || k.Left != want {
 			t.Errorf("with %s: %+v, %v; want left %v", addr, k, err, want)
 		}
@@ -70,7 +70,7 @@ func TestTheAgentRemembersThatItHasLeft(t *testing.T) {
 
 // A name may have several addresses. The first may belong to a machine that is
 // down, or be an IPv6 address on which no agent listens.
-func TestJoinsThroughTheSecondAddressOfAName(t *testing.T) {
+func TestJoinTriesAllAddressesOfHost(t *testing.T) {
 	network := loopback.Net(t)
 	log := slog.New(slog.DiscardHandler)
 	startMember(t, network, 1, log)
@@ -94,20 +94,20 @@ func TestJoinsThroughTheSecondAddressOfAName(t *testing.T) {
 
 // An agent must keep looking for servers that have left or that it has never
 // met. Gossip itself looks for those that failed.
-func TestLooksForConfiguredAddressesWithoutAMember(t *testing.T) {
-	at := netip.MustParseAddrPort
+func TestRetriesConfiguredAddressesWithoutMember(t *testing.T) {
+	addr := netip.MustParseAddrPort
 	p := &Pool{join: Join{Port: 8301}}
 	p.members.Store(&[]swim.Member{
-		{Name: "here", Addr: at("10.0.0.1:8301")},
-		{Name: "failed", Addr: at("10.0.0.2:8301"), State: swim.Dead},
-		{Name: "left", Addr: at("10.0.0.3:8301"), State: swim.Left},
-		{Name: "old-name", Addr: at("10.0.0.4:8301"), State: swim.Left},
-		{Name: "new-name", Addr: at("10.0.0.4:8301")},
+		{Name: "here", Addr: addr("10.0.0.1:8301")},
+		{Name: "failed", Addr: addr("10.0.0.2:8301"), State: swim.Dead},
+		{Name: "left", Addr: addr("10.0.0.3:8301"), State: swim.Left},
+		{Name: "old-name", Addr: addr("10.0.0.4:8301"), State: swim.Left},
+		{Name: "new-name", Addr: addr("10.0.0.4:8301")},
 	})
-	other := map[netip.AddrPort]bool{at("10.0.0.5:8301"): true}
-	got := p.missing(t.Context(), []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"}, other)
+	aliases := map[netip.AddrPort]bool{addr("10.0.0.5:8301"): true}
+	got := p.missingAddrs(t.Context(), []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"}, aliases)
 	slices.SortFunc(got, netip.AddrPort.Compare)
-	if want := []netip.AddrPort{at("10.0.0.3:8301"), at("10.0.0.6:8301")}; !slices.Equal(got, want) {
+	if want := []netip.AddrPort{addr("10.0.0.3:8301"), addr("10.0.0.6:8301")}; !slices.Equal(got, want) {
 		t.Errorf("looks for %v, want %v", got, want)
 	}
 }

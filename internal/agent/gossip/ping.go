@@ -13,17 +13,17 @@ import (
 func (p *Pool) Ping(ctx context.Context, member string) error {
 	var id swim.PingID
 	var err error
-	answered := make(chan struct{})
-	e := p.Loop.Call(ctx, func(now time.Duration) {
+	acked := make(chan struct{})
+	loopErr := p.Loop.Call(ctx, func(now time.Duration) {
 		if id, err = p.core.Ping(now, member); err == nil {
-			p.pings[id] = answered
+			p.pings[id] = acked
 		}
 	})
-	if err := errors.Join(e, err); err != nil {
+	if err := errors.Join(loopErr, err); err != nil {
 		return err
 	}
 	select {
-	case <-answered:
+	case <-acked:
 		return nil
 	case <-ctx.Done():
 		p.Loop.TryPost(func(time.Duration) { delete(p.pings, id) })
@@ -31,8 +31,8 @@ func (p *Pool) Ping(ctx context.Context, member string) error {
 	}
 }
 
-// acked ends the pings that were answered.
-func (p *Pool) acked(ids []swim.PingID) {
+// completePings ends the pings that were answered.
+func (p *Pool) completePings(ids []swim.PingID) {
 	for _, id := range ids {
 		if c := p.pings[id]; c != nil {
 			close(c)

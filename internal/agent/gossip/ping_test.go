@@ -10,14 +10,14 @@ import (
 	"praetor/swim"
 )
 
-func TestAPingFindsOutWhetherDatagramsArrive(t *testing.T) {
+func TestPingReportsReachability(t *testing.T) {
 	log, network := slog.New(slog.DiscardHandler), loopback.Net(t)
 	a, b := startMember(t, network, 1, log), startMember(t, network, 2, log)
 	if err := a.JoinOne(t.Context(), b.self.Addr.String()); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "a ping is answered", func() bool { // one may be lost
-		ctx, cancel := context.WithTimeout(t.Context(), hang/100)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout/100)
 		defer cancel()
 		return a.Ping(ctx, b.name) == nil
 	})
@@ -25,12 +25,12 @@ func TestAPingFindsOutWhetherDatagramsArrive(t *testing.T) {
 		t.Errorf("a ping to nobody: %v", err)
 	}
 	b.stop()
-	<-b.ended
+	<-b.done
 	ctx, cancel := context.WithCancel(t.Context())
-	outcome := make(chan error)
-	go func() { outcome <- a.Ping(ctx, b.name) }()
+	result := make(chan error)
+	go func() { result <- a.Ping(ctx, b.name) }()
 	cancel()
-	if err := <-outcome; !errors.Is(err, context.Canceled) {
+	if err := <-result; !errors.Is(err, context.Canceled) {
 		t.Errorf("a ping to a member that has stopped: %v", err)
 	}
 }

@@ -31,12 +31,12 @@ import (
 type Pool struct {
 	// Loop runs the membership core. On a server, that core is a part of the
 	// server's core, and the server's driver takes over the loop.
-	Loop  *loop.Loop
-	Guard *Guard
-	core  *swim.Pool
-	port  *Port
-	log   *slog.Logger
-	on    Events
+	Loop   *loop.Loop
+	Guard  *Guard
+	core   *swim.Pool
+	port   *Port
+	log    *slog.Logger
+	events Events
 
 	// Joins, pings and leaves that wait for their outcome. Only the loop uses them.
 	joins   map[netip.AddrPort][]chan error
@@ -50,16 +50,16 @@ type Pool struct {
 	join   Join
 	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 
-	keeping sync.Mutex // held while the file of members is written
-	left    bool       // the file says that the agent has left
+	fileMu sync.Mutex // held while the file of members is written
+	left   bool       // the file says that the agent has left
 }
 
 // Events are functions that are called on the pool's loop. Each may be nil.
 type Events struct {
-	Changed  func([]swim.Member)                // the members have changed; the list includes pruned ones
-	Returned func()                             // the others had believed that this agent was gone
-	Heard    func(swim.UserEvent)               // a user event has arrived
-	Conflict func(newcomer, holder swim.Member) // a node was kept out because its name is taken
+	Changed   func([]swim.Member)              // the members have changed; the list includes pruned ones
+	Returned  func()                           // the others had believed that this agent was gone
+	UserEvent func(swim.UserEvent)             // a user event has arrived
+	Conflict  func(joiner, holder swim.Member) // a node was kept out because its name is taken
 }
 
 // Join says how an agent finds the other members.
@@ -75,7 +75,7 @@ type Join struct {
 }
 
 // NewPool returns the agent's membership in the pool of the given core.
-func NewPool(c loop.Clock, core *swim.Pool, port *Port, j Join, on Events, log *slog.Logger) *Pool {
+func NewPool(c loop.Clock, core *swim.Pool, port *Port, j Join, events Events, log *slog.Logger) *Pool {
 	p := &Pool{
 		Loop: loop.New(c), Guard: port.Guard, core: core, port: port, log: log, self: core.Self(), join: j,
 		joins:   map[netip.AddrPort][]chan error{},
@@ -85,20 +85,20 @@ func NewPool(c loop.Clock, core *swim.Pool, port *Port, j Join, on Events, log *
 	}
 	p.Loop.Tick = func(now time.Duration) { p.core.Tick(now) }
 	p.Loop.Deadline = func() time.Duration { return p.core.Deadline() }
-	p.Loop.Settle = func(time.Duration) { p.CarryOut(p.core.Effects()) }
-	port.Packet, port.Stream = p.packet, p.stream
+	p.Loop.Flush = func(time.Duration) { p.ApplyEffects(p.core.Effects()) }
+	port.Packet, port.Stream = p.handlePacket, p.handleStream
 	p.publishMembers()
-	p.on = on
+	p.events = events
 	return p
 }
 
 // Run serves the pool's port and keeps the file of members up to date, until
 // ctx ends.
 func (p *Pool) Run(ctx context.Context) {
-	var remembering sync.WaitGroup
-	remembering.Go(func() { p.rememberMembers(ctx) })
+	var wg sync.WaitGroup
+	wg.Go(func() { p.persistMembers(ctx) })
 	p.port.Run(ctx)
-	remembering.Wait()
+	wg.Wait()
 }
 
 // Members returns the members as this agent sees them, except the pruned ones.
@@ -144,13 +144,13 @@ func (p *Pool) RTT(member string) time.Duration { return p.core.RTT(member) }
 
 // SetTags changes what this agent tells the group about itself.
 func (p *Pool) SetTags(ctx context.Context, tags map[string]string) (err error) {
-	e := p.Loop.Call(ctx, func(now time.Duration) {
+	loopErr := p.Loop.Call(ctx, func(now time.Duration) {
 		if !maps.Equal(tags, p.core.Self().Tags) {
 			err = p.core.SetTags(now, tags)
 			p.publishMembers()
 		}
 	})
-	return errors.Join(e, err)
+	return errors.Join(loopErr, err)
 }
 
 // Fire sends a user event to the whole group, including this agent.
@@ -161,33 +161,33 @@ func (p *Pool) Fire(ctx context.Context, e swim.UserEvent) (fired swim.UserEvent
 	return fired, err
 }
 
-// CarryOut does what the membership core asks for. It never waits.
-func (p *Pool) CarryOut(e swim.Effects) {
+// ApplyEffects does what the membership core asks for. It never waits.
+func (p *Pool) ApplyEffects(e swim.Effects) {
 	p.port.Send(e.Packets)
-	p.port.Ask(context.Background(), e.Streams, p.streamReply)
+	p.port.StartStreams(context.Background(), e.Streams, p.handleStreamReply)
 	for _, j := range e.Joins {
 		for _, c := range p.joins[j.Addr] {
 			c <- j.Err
 		}
 		delete(p.joins, j.Addr)
 	}
-	p.acked(e.Acks)
+	p.completePings(e.Acks)
 	if e.Left {
 		for _, c := range p.leaving {
 			close(c)
 		}
 		p.leaving = nil
 	}
-	p.logEvents(e.Events)
+	p.handleEvents(e.Events)
 	for _, u := range e.UserEvents {
-		if p.on.Heard != nil {
-			p.on.Heard(u)
+		if p.events.UserEvent != nil {
+			p.events.UserEvent(u)
 		}
 	}
 }
 
-// logEvents logs what has happened to the members.
-func (p *Pool) logEvents(events []swim.Event) {
+// handleEvents logs what has happened to the members.
+func (p *Pool) handleEvents(events []swim.Event) {
 	for _, ev := range events {
 		m := ev.Member
 		switch ev.Kind {
@@ -201,16 +201,16 @@ func (p *Pool) logEvents(events []swim.Event) {
 			p.log.Debug("gossip: member updated", "member", m.Name, "addr", m.Addr)
 		case swim.Returned:
 			p.log.Info("gossip: the others had this agent for failed or gone; they hear that it is here")
-			if p.on.Returned != nil {
-				p.on.Returned()
+			if p.events.Returned != nil {
+				p.events.Returned()
 			}
 		case swim.Reaped:
 			p.log.Info("gossip: member forgotten", "member", m.Name)
 		case swim.Conflict:
 			p.log.Error("gossip: two live nodes have one name; the newcomer is kept out until one of them gets another -node",
 				"name", m.Name, "newcomer", m.Addr, "newcomer_id", m.ID, "holder", ev.Other.Addr, "holder_id", ev.Other.ID)
-			if p.on.Conflict != nil {
-				p.on.Conflict(m, ev.Other)
+			if p.events.Conflict != nil {
+				p.events.Conflict(m, ev.Other)
 			}
 		}
 	}
@@ -223,28 +223,28 @@ func (p *Pool) publishMembers() {
 	all := p.core.Members()
 	listed := slices.DeleteFunc(slices.Clone(all), func(m swim.Member) bool { return m.State == swim.Pruned })
 	p.members.Store(&listed)
-	if p.on.Changed != nil {
-		p.on.Changed(all)
+	if p.events.Changed != nil {
+		p.events.Changed(all)
 	}
 	select {
-	case p.changed <- struct{}{}: // wakes rememberMembers
+	case p.changed <- struct{}{}: // wakes persistMembers
 	default:
 	}
 }
 
-// packet, stream and streamReply pass what arrives at the port to the core.
-func (p *Pool) packet(from netip.AddrPort, b []byte) {
+// handlePacket, stream and handleStreamReply pass what arrives at the port to the core.
+func (p *Pool) handlePacket(from netip.AddrPort, b []byte) {
 	p.Loop.TryPost(func(now time.Duration) { p.core.Packet(now, from, b) })
 }
 
-func (p *Pool) stream(ctx context.Context, from netip.AddrPort, b []byte) (reply []byte, err error) {
+func (p *Pool) handleStream(ctx context.Context, from netip.AddrPort, b []byte) (reply []byte, err error) {
 	if e := p.Loop.Call(ctx, func(now time.Duration) { reply, err = p.core.StreamRequest(now, from, b) }); e != nil {
 		return nil, e
 	}
 	return reply, err
 }
 
-func (p *Pool) streamReply(id swim.StreamID, b []byte, err error) {
+func (p *Pool) handleStreamReply(id swim.StreamID, b []byte, err error) {
 	p.Loop.Post(context.Background(), func(now time.Duration) { p.core.StreamReply(now, id, b, err) })
 }
 
@@ -252,18 +252,18 @@ func (p *Pool) streamReply(id swim.StreamID, b []byte, err error) {
 // that the agent has left.
 func (p *Pool) Leave(ctx context.Context) error {
 	if p.join.File != "" {
-		k := known{Left: true, Addrs: join.Known(p.Members(), p.self.Name)}
-		if err := p.remember(k); err != nil {
+		k := knownMembers{Left: true, Addrs: join.Known(p.Members(), p.self.Name)}
+		if err := p.saveMembers(k); err != nil {
 			p.log.Warn("agent: cannot remember to have left", "error", err)
 		}
 	}
-	return p.tellLeave(ctx)
+	return p.announceLeave(ctx)
 }
 
 // Restart leaves the group in good order and begins anew with another core, which
 // knows nobody yet. It is for a pool that runs its core itself.
 func (p *Pool) Restart(ctx context.Context, core *swim.Pool) error {
-	if err := p.tellLeave(ctx); err != nil {
+	if err := p.announceLeave(ctx); err != nil {
 		return err
 	}
 	return p.Loop.Call(ctx, func(time.Duration) {
@@ -272,9 +272,9 @@ func (p *Pool) Restart(ctx context.Context, core *swim.Pool) error {
 	})
 }
 
-// tellLeave tells the group that this agent leaves. It waits until enough
+// announceLeave tells the group that this agent leaves. It waits until enough
 // members know.
-func (p *Pool) tellLeave(ctx context.Context) error {
+func (p *Pool) announceLeave(ctx context.Context) error {
 	c := make(chan struct{})
 	err := p.Loop.Post(ctx, func(now time.Duration) {
 		p.leaving = append(p.leaving, c)

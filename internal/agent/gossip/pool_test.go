@@ -20,9 +20,9 @@ import (
 // of an agent.
 type socketMember struct {
 	*Pool
-	name  string
-	stop  context.CancelFunc
-	ended chan struct{}
+	name string
+	stop context.CancelFunc
+	done chan struct{}
 }
 
 // startMember starts member number i in a network.
@@ -43,80 +43,80 @@ func startMember(t *testing.T, prefix string, i int, log *slog.Logger) *socketMe
 	}
 	p := NewPool(c, core, port, Join{Port: 8301, Enough: 1}, Events{}, log)
 	ctx, cancel := context.WithCancel(t.Context())
-	m := &socketMember{Pool: p, name: cfg.Name, stop: cancel, ended: make(chan struct{})}
+	m := &socketMember{Pool: p, name: cfg.Name, stop: cancel, done: make(chan struct{})}
 	go p.Loop.Run(ctx)
-	go func() { p.Run(ctx); close(m.ended) }()
-	t.Cleanup(func() { cancel(); <-m.ended })
+	go func() { p.Run(ctx); close(m.done) }()
+	t.Cleanup(func() { cancel(); <-m.done })
 	return m
 }
 
-// live returns how many members this one believes to be alive, and whether
+// liveMembers returns how many members this one believes to be alive, and whether
 // other is one of them.
-func (m *socketMember) live(other string) (n int, is bool) {
+func (m *socketMember) liveMembers(other string) (n int, found bool) {
 	for _, v := range m.Members() {
 		if v.State == swim.Alive || v.State == swim.Suspect {
 			n++
-			is = is || v.Name == other
+			found = found || v.Name == other
 		}
 	}
-	return n, is
+	return n, found
 }
 
-// hang is how long a test waits for something that must happen. It is long
+// waitTimeout is how long a test waits for something that must happen. It is long
 // because a busy machine may be slow. It only ends a test that would otherwise
 // wait for ever.
-const hang = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 // eventually waits until ok holds.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	for deadline := time.After(hang); !ok(); {
+	for deadline := time.After(waitTimeout); !ok(); {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("%s: not within %v", what, hang)
+			t.Fatalf("%s: not within %v", what, waitTimeout)
 		}
 	}
 }
 
 // A hundred members on real sockets must find each other. One is killed; all
 // others must notice, and must not believe that any other member has failed.
-func TestAHundredMembersOnRealSockets(t *testing.T) {
+func TestHundredMembersOnRealSockets(t *testing.T) {
 	n := testdepth.Pick(25, 100, 100)
 	log := slog.New(slog.DiscardHandler)
 	prefix := loopback.Net(t)
-	began := time.Now()
+	start := time.Now()
 	members := make([]*socketMember, n)
 	for i := range members {
 		members[i] = startMember(t, prefix, i+1, log)
 	}
 	first := members[0].Members()
 	for _, m := range members[1:] {
-		go m.ask(t.Context(), first[0].Addr)
+		go m.requestJoin(t.Context(), first[0].Addr)
 	}
 	eventually(t, "all join", func() bool {
 		for _, m := range members {
-			if live, _ := m.live(""); live != n {
+			if live, _ := m.liveMembers(""); live != n {
 				return false
 			}
 		}
 		return true
 	})
-	t.Logf("%d members know each other after %v", n, time.Since(began).Round(time.Millisecond))
+	t.Logf("%d members know each other after %v", n, time.Since(start).Round(time.Millisecond))
 
 	victim := members[n/2]
 	victim.stop()
-	<-victim.ended
-	began = time.Now()
+	<-victim.done
+	start = time.Now()
 	eventually(t, "all see it failed, and nobody else", func() bool {
 		for _, m := range members {
-			if live, is := m.live(victim.name); m != victim && (is || live != n-1) {
+			if live, found := m.liveMembers(victim.name); m != victim && (found || live != n-1) {
 				return false
 			}
 		}
 		return true
 	})
-	t.Logf("all see that one failed after %v", time.Since(began).Round(time.Millisecond))
+	t.Logf("all see that one failed after %v", time.Since(start).Round(time.Millisecond))
 }

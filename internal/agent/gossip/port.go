@@ -20,7 +20,7 @@ import (
 // Port connects the membership core to the network. It has a UDP socket for
 // datagrams and, on the same port, a TCP listener for exchanges of one frame in
 // each direction. The guard encrypts and decrypts everything, and itself
-// answers requests about keys (keytalk.go).
+// answers requests about keys (keyring_rpc.go).
 type Port struct {
 	net   network.Network
 	udp   network.PacketConn
@@ -31,26 +31,26 @@ type Port struct {
 	Packet func(from netip.AddrPort, b []byte)
 	Stream func(ctx context.Context, from netip.AddrPort, b []byte) ([]byte, error)
 
-	serving chan struct{} // a token for each exchange that another member began
-	states  limit.Queue   // those of them that exchange all state
-	asking  chan struct{} // a token for each exchange that the core began
+	inbound    chan struct{} // a token for each exchange that another member began
+	stateQueue limit.Queue   // those of them that exchange all state
+	outbound   chan struct{} // a token for each exchange that the core began
 }
 
 // The limits of the gossip port. A push-pull of 10,000 members fits into a
 // frame.
 const (
-	maxPacket     = 64 << 10
-	maxExchange   = 16 << 20
-	maxFrame      = maxExchange + keyring.Overhead
-	streamTimeout = 10 * time.Second
-	streamsServed = 128
-	streamsAsked  = 128
-	serveWait     = 100 * time.Millisecond
+	maxPacket          = 64 << 10
+	maxExchange        = 16 << 20
+	maxFrame           = maxExchange + keyring.Overhead
+	streamTimeout      = 10 * time.Second
+	maxInboundStreams  = 128
+	maxOutboundStreams = 128
+	serveWait          = 100 * time.Millisecond
 	// In a group of thousands, exchanging all state keeps the loop busy for
 	// milliseconds. On a server, the same loop also sends Raft's heartbeats.
-	statesServed  = 4
-	statesWaiting = 24
-	stateWait     = 3 * time.Second
+	maxActiveStateSyncs = 4
+	maxQueuedStateSyncs = 24
+	stateSyncWait       = 3 * time.Second
 )
 
 // Listen opens both sockets on addr.
@@ -67,9 +67,9 @@ func Listen(n network.Network, addr netip.AddrPort, guard *Guard, log *slog.Logg
 	udp.SetReadBuffer(2 << 20)
 	return &Port{
 		net: n, udp: udp, tcp: tcp, Guard: guard, log: log,
-		serving: make(chan struct{}, limit.SystemFiles().Gossip(streamsServed)),
-		states:  limit.NewQueue(statesServed, statesWaiting),
-		asking:  make(chan struct{}, streamsAsked),
+		inbound:    make(chan struct{}, limit.SystemFiles().Gossip(maxInboundStreams)),
+		stateQueue: limit.NewQueue(maxActiveStateSyncs, maxQueuedStateSyncs),
+		outbound:   make(chan struct{}, maxOutboundStreams),
 	}, nil
 }
 
@@ -90,10 +90,10 @@ func (g *Port) Run(ctx context.Context) {
 			return
 		}
 		select {
-		case g.serving <- struct{}{}:
+		case g.inbound <- struct{}{}:
 			go g.serve(ctx, c)
 		case <-time.After(serveWait):
-			g.Guard.refuse(remoteOf(c), errBusy)
+			g.Guard.recordDrop(remoteAddr(c), errBusy)
 			c.Close() // the other side asks again, or asks another member
 		}
 	}
@@ -110,7 +110,7 @@ func (g *Port) readPackets(ctx context.Context) {
 			continue // for example, a member that we wrote to has closed its port
 		}
 		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-		if b, ok := g.Guard.datagram(from, slices.Clone(buf[:n])); ok {
+		if b, ok := g.Guard.openDatagram(from, slices.Clone(buf[:n])); ok {
 			g.Packet(from, b)
 		}
 	}
@@ -118,12 +118,12 @@ func (g *Port) readPackets(ctx context.Context) {
 
 // serve answers one exchange that another member began.
 func (g *Port) serve(ctx context.Context, c net.Conn) {
-	defer func() { <-g.serving }()
+	defer func() { <-g.inbound }()
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(streamTimeout))
 	b, err := wire.ReadFrame(c, nil, maxFrame)
 	if errors.Is(err, wire.ErrTooLong) {
-		g.Guard.refuse(remoteOf(c), &refusal{dropOversized, "an exchange: " + err.Error() + "; this looks like another program, such as a Consul agent, which cannot be in one cluster with this one"})
+		g.Guard.recordDrop(remoteAddr(c), &dropError{dropOversized, "an exchange: " + err.Error() + "; this looks like another program, such as a Consul agent, which cannot be in one cluster with this one"})
 		return
 	}
 	if err != nil {
@@ -131,21 +131,21 @@ func (g *Port) serve(ctx context.Context, c net.Conn) {
 		return
 	}
 	if kind, sealed := keyring.IsSealed(b); sealed && kind == keyring.Control {
-		g.Guard.converse(c, b)
+		g.Guard.serveKeyringRPC(c, b)
 		return
 	}
-	from := remoteOf(c)
+	from := remoteAddr(c)
 	b, nonce, err := g.Guard.open(keyring.Exchange, keyring.Nonce{}, b)
 	if err != nil {
-		g.Guard.refuse(from, err)
+		g.Guard.recordDrop(from, err)
 		return
 	}
 	if swim.IsState(b) {
-		if !g.states.Enter(stateWait) {
-			g.Guard.refuse(from, errBusy)
+		if !g.stateQueue.Enter(stateSyncWait) {
+			g.Guard.recordDrop(from, errBusy)
 			return // the other side asks again, or asks another member
 		}
-		defer g.states.Leave()
+		defer g.stateQueue.Leave()
 	}
 	reply, err := g.Stream(ctx, from, b)
 	if err != nil {
@@ -157,10 +157,10 @@ func (g *Port) serve(ctx context.Context, c net.Conn) {
 }
 
 // errBusy refuses an exchange that may succeed a little later.
-var errBusy = &refusal{dropBusy, "too many exchanges are under way"}
+var errBusy = &dropError{dropBusy, "too many exchanges are under way"}
 
-// remoteOf returns the address at the other end of a TCP connection.
-func remoteOf(c net.Conn) netip.AddrPort { return c.RemoteAddr().(*net.TCPAddr).AddrPort() }
+// remoteAddr returns the address at the other end of a TCP connection.
+func remoteAddr(c net.Conn) netip.AddrPort { return c.RemoteAddr().(*net.TCPAddr).AddrPort() }
 
 // Send sends datagrams. If the socket's buffer is full they are lost, as they
 // may be in any network.
@@ -173,14 +173,14 @@ func (g *Port) Send(ps []swim.Packet) {
 
 var errTooManyStreams = errors.New("too many exchanges are under way")
 
-// Ask makes the exchanges that the core asks for. It calls reply with the
+// StartStreams makes the exchanges that the core asks for. It calls reply with the
 // outcome of each.
-func (g *Port) Ask(ctx context.Context, ss []swim.Stream, reply func(swim.StreamID, []byte, error)) {
+func (g *Port) StartStreams(ctx context.Context, ss []swim.Stream, reply func(swim.StreamID, []byte, error)) {
 	for _, s := range ss {
 		select {
-		case g.asking <- struct{}{}:
+		case g.outbound <- struct{}{}:
 			go func() {
-				defer func() { <-g.asking }()
+				defer func() { <-g.outbound }()
 				b, err := g.exchange(ctx, s)
 				reply(s.ID, b, err)
 				if err == nil && swim.IsState(s.Data) && g.Guard.Encrypts() {
@@ -196,12 +196,12 @@ func (g *Port) Ask(ctx context.Context, ss []swim.Stream, reply func(swim.Stream
 // exchange makes one exchange with another member.
 func (g *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
 	ring := g.Guard.ring.Load()
-	b, err := g.exchangeUnder(ctx, s, ring)
-	if errors.Is(err, errRefused) && g.Guard.Encrypts() && g.Guard.replacePrimary(ctx, g.net, s.To, ring) {
-		return g.exchangeUnder(ctx, s, g.Guard.ring.Load())
+	b, err := g.exchangeWith(ctx, s, ring)
+	if errors.Is(err, errRejected) && g.Guard.Encrypts() && g.Guard.replacePrimary(ctx, g.net, s.To, ring) {
+		return g.exchangeWith(ctx, s, g.Guard.ring.Load())
 	}
-	if spare := g.Guard.spare.Load(); spare != nil && errors.Is(err, errRefused) {
-		if b, err := g.exchangeUnder(ctx, s, spare); err == nil {
+	if spare := g.Guard.spare.Load(); spare != nil && errors.Is(err, errRejected) {
+		if b, err := g.exchangeWith(ctx, s, spare); err == nil {
 			g.Guard.adopt(spare)
 			return b, nil
 		}
@@ -209,8 +209,8 @@ func (g *Port) exchange(ctx context.Context, s swim.Stream) ([]byte, error) {
 	return b, err
 }
 
-// exchangeUnder makes one exchange, encrypted with the primary key of a ring.
-func (g *Port) exchangeUnder(ctx context.Context, s swim.Stream, ring *keyring.Ring) ([]byte, error) {
+// exchangeWith makes one exchange, encrypted with the primary key of a ring.
+func (g *Port) exchangeWith(ctx context.Context, s swim.Stream, ring *keyring.Ring) ([]byte, error) {
 	c, err := dialGossip(ctx, g.net, s.To)
 	if err != nil {
 		return nil, err
@@ -222,14 +222,14 @@ func (g *Port) exchangeUnder(ctx context.Context, s swim.Stream, ring *keyring.R
 	}
 	b, err := wire.ReadFrame(c, nil, maxFrame)
 	if errors.Is(err, io.EOF) {
-		err = errRefused
+		err = errRejected
 	}
 	if err != nil {
 		return nil, err
 	}
 	b, _, err = g.Guard.openWith(ring, keyring.Exchange, nonce, b)
 	if err != nil {
-		g.Guard.refuse(s.To, err)
+		g.Guard.recordDrop(s.To, err)
 	}
 	return b, err
 }
@@ -246,6 +246,6 @@ func dialGossip(ctx context.Context, n network.Network, to netip.AddrPort) (net.
 	return c, err
 }
 
-// errRefused is the error of an exchange that the other side ended without an
+// errRejected is the error of an exchange that the other side ended without an
 // answer. No more is known about the reason.
-var errRefused = errors.New("it closed the connection without an answer; its log says why: perhaps it has another -datacenter, another -encrypt key or another version, or is busy")
+var errRejected = errors.New("it closed the connection without an answer; its log says why: perhaps it has another -datacenter, another -encrypt key or another version, or is busy")

@@ -20,13 +20,13 @@ func realNetwork(key keyring.Key) nettest.Network {
 	var mu sync.Mutex // held by handlers and conditions
 	return nettest.Network{
 		Open: func(t *testing.T, h nettest.Handler) nettest.Edge {
-			at := netip.MustParseAddrPort(loopback.Net(t) + "1:8301")
+			addr := netip.MustParseAddrPort(loopback.Net(t) + "1:8301")
 			log := slog.New(slog.DiscardHandler)
 			guard := newGuard("", log)
 			if err := guard.loadRing("", key); err != nil {
 				t.Fatal(err)
 			}
-			port, err := Listen(network.System, at, guard, log)
+			port, err := Listen(network.System, addr, guard, log)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -38,14 +38,14 @@ func realNetwork(key keyring.Key) nettest.Network {
 			}
 			reply := func(id swim.StreamID, b []byte, err error) { mu.Lock(); defer mu.Unlock(); h.Reply(id, b, err) }
 			ctx, cancel := context.WithCancel(t.Context())
-			ended := make(chan struct{})
-			go func() { port.Run(ctx); close(ended) }()
-			shut := func() { cancel(); <-ended }
-			t.Cleanup(shut)
+			done := make(chan struct{})
+			go func() { port.Run(ctx); close(done) }()
+			shutdown := func() { cancel(); <-done }
+			t.Cleanup(shutdown)
 			return nettest.Edge{
-				Addr:  at,
-				Do:    func(ps []swim.Packet, ss []swim.Stream) { port.Send(ps); port.Ask(ctx, ss, reply) },
-				Close: shut,
+				Addr:  addr,
+				Do:    func(ps []swim.Packet, ss []swim.Stream) { port.Send(ps); port.StartStreams(ctx, ss, reply) },
+				Close: shutdown,
 			}
 		},
 		Until: func(t *testing.T, what string, ok func() bool) {
@@ -55,11 +55,11 @@ func realNetwork(key keyring.Key) nettest.Network {
 	}
 }
 
-func TestGossipPortIsAnEdge(t *testing.T) {
+func TestPortConformance(t *testing.T) {
 	nettest.Test(t, func(*testing.T) nettest.Network { return realNetwork(keyring.Key{}) })
 }
 
-func TestEncryptedGossipPortIsAnEdge(t *testing.T) {
+func TestEncryptedPortConformance(t *testing.T) {
 	key, err := keyring.ParseKey("AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=")
 	if err != nil {
 		t.Fatal(err)

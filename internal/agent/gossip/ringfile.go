@@ -24,8 +24,8 @@ const (
 // maxRingFile is the size in bytes of the largest keyring file that is read.
 const maxRingFile = 4096
 
-// lateSpareFor is how long after the start Guard.lateSpare is tried.
-const lateSpareFor = 10 * time.Minute
+// lateSpareTTL is how long after the start Guard.lateSpare is tried.
+const lateSpareTTL = 10 * time.Minute
 
 // loadRing loads the guard's keys. Those in the file take precedence over the
 // configured key, because the cluster may have changed its keys since the agent
@@ -61,7 +61,7 @@ func (g *Guard) loadRing(path string, configured keyring.Key) error {
 					return err
 				}
 				g.spare.Store(spare)
-				g.lateSpare, g.lateUntil = spare, time.Now().Add(lateSpareFor)
+				g.lateSpare, g.lateUntil = spare, time.Now().Add(lateSpareTTL)
 			}
 			g.ring.Store(r)
 			return nil

@@ -14,19 +14,19 @@ package limit
 type OpenFiles int
 
 const (
-	ownFiles  = 100
-	FewFiles  = 4096    // the agent logs a warning if there are fewer
-	manyFiles = 1 << 20 // assumed if the limit is unknown
+	reservedFiles = 100
+	FewFiles      = 4096    // the agent logs a warning if there are fewer
+	manyFiles     = 1 << 20 // assumed if the limit is unknown
 )
 
 // share returns a part of the files that the agent does not need itself, but at
 // most limit.
-func (n OpenFiles) share(part, of, limit int) int {
-	return max(1, min(limit, (int(n)-ownFiles)*part/of))
+func (n OpenFiles) share(num, denom, limit int) int {
+	return max(1, min(limit, (int(n)-reservedFiles)*num/denom))
 }
 
-// Http returns how many HTTP connections there may be.
-func (n OpenFiles) Http(server bool) int {
+// HTTP returns how many HTTP connections there may be.
+func (n OpenFiles) HTTP(server bool) int {
 	if server {
 		return n.share(1, 2, manyFiles)
 	}
@@ -39,5 +39,5 @@ func (n OpenFiles) Port(limit int) int { return n.share(1, 4, limit) }
 // Gossip returns how many connections others may have to one gossip port.
 func (n OpenFiles) Gossip(limit int) int { return n.share(1, 16, limit) }
 
-// Dns returns how many connections each of so many addresses may have.
-func (n OpenFiles) Dns(addresses, limit int) int { return n.share(1, 8*max(1, addresses), limit) }
+// DNS returns how many connections each of so many addresses may have.
+func (n OpenFiles) DNS(addresses, limit int) int { return n.share(1, 8*max(1, addresses), limit) }

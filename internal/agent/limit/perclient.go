@@ -14,10 +14,10 @@ import (
 // before its request is read, and is closed.
 type perClient struct {
 	net.Listener
-	limit     func() int    // 0 means no limit
-	places    chan struct{} // a token for each connection, also of other listeners
-	warn      func(msg string, args ...any)
-	told, all Warning // warnings of one client and of all; Accept's alone
+	limit                       func() int    // 0 means no limit
+	slots                       chan struct{} // a token for each connection, also of other listeners
+	warn                        func(msg string, args ...any)
+	clientWarning, totalWarning Warning // warnings of one client and of all; Accept's alone
 
 	mu   sync.Mutex
 	open map[string]int // connections by client address
@@ -27,8 +27,8 @@ type perClient struct {
 // new connection; 0 means no limit.
 // Each connection takes a place in places. warn has the parameters of
 // Logger.Warn.
-func PerClient(l net.Listener, limit func() int, places chan struct{}, warn func(msg string, args ...any)) net.Listener {
-	return &perClient{Listener: l, limit: limit, places: places, warn: warn, open: map[string]int{}}
+func PerClient(l net.Listener, limit func() int, slots chan struct{}, warn func(msg string, args ...any)) net.Listener {
+	return &perClient{Listener: l, limit: limit, slots: slots, warn: warn, open: map[string]int{}}
 }
 
 // Accept implements net.Listener.
@@ -42,24 +42,24 @@ func (p *perClient) Accept() (net.Conn, error) {
 		if err != nil {
 			host = "" // a unix socket: all its clients are one
 		}
-		if !p.take(host) {
-			turnAway(c, tooManyOfOne)
-			if times := p.told.Count(); times > 0 { // few clients show what they are answered
+		if !p.acquire(host) {
+			reject(c, clientLimitResponse)
+			if times := p.clientWarning.Count(); times > 0 { // few clients show what they are answered
 				p.warn("agent: an HTTP connection was closed because its client has too many",
 					"client", host, "bound", p.limit(), "times", times, "raise", "limits.http_max_conns_per_client")
 			}
 			continue
 		}
 		select {
-		case p.places <- struct{}{}:
-			return &countedConn{Conn: c, done: func() { <-p.places; p.give(host) }}, nil
+		case p.slots <- struct{}{}:
+			return &countedConn{Conn: c, done: func() { <-p.slots; p.release(host) }}, nil
 		default:
 		}
-		p.give(host)
-		turnAway(c, tooManyOfAll)
-		if times := p.all.Count(); times > 0 {
+		p.release(host)
+		reject(c, totalLimitResponse)
+		if times := p.totalWarning.Count(); times > 0 {
 			p.warn("agent: an HTTP connection was closed because the agent has too many",
-				"client", host, "bound", cap(p.places), "times", times, "raise", "the limit of open files (ulimit -n, LimitNOFILE=)")
+				"client", host, "bound", cap(p.slots), "times", times, "raise", "the limit of open files (ulimit -n, LimitNOFILE=)")
 		}
 	}
 }
@@ -67,24 +67,24 @@ func (p *perClient) Accept() (net.Conn, error) {
 // The answers to a client that has too many connections, and to any client if
 // all clients together have too many.
 const (
-	tooManyOfOne = "HTTP/1.1 429 Too Many Requests\r\n" + tooManyHeaders +
+	clientLimitResponse = "HTTP/1.1 429 Too Many Requests\r\n" + limitHeaders +
 		"Too many connections from your address: see limits.http_max_conns_per_client\n"
-	tooManyOfAll = "HTTP/1.1 500 Internal Server Error\r\n" + tooManyHeaders +
+	totalLimitResponse = "HTTP/1.1 500 Internal Server Error\r\n" + limitHeaders +
 		"Too many connections: the system allows this agent no more open files\n"
-	tooManyHeaders = "Content-Type: text/plain; charset=utf-8\r\n" +
+	limitHeaders = "Content-Type: text/plain; charset=utf-8\r\n" +
 		"Connection: close\r\n\r\n"
 )
 
-// turnAway answers a connection and closes it. Nothing was sent on it before,
+// reject answers a connection and closes it. Nothing was sent on it before,
 // so the answer fits into its buffer. The deadline makes sure that this never
 // waits.
-func turnAway(c net.Conn, answer string) {
+func reject(c net.Conn, response string) {
 	_ = c.SetWriteDeadline(time.Now().Add(10 * time.Millisecond))
-	_, _ = io.WriteString(c, answer) // a client that is gone needs no answer
+	_, _ = io.WriteString(c, response) // a client that is gone needs no answer
 	c.Close()
 }
 
-func (p *perClient) take(host string) bool {
+func (p *perClient) acquire(host string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if limit := p.limit(); limit > 0 && p.open[host] >= limit {
@@ -94,7 +94,7 @@ func (p *perClient) take(host string) bool {
 	return true
 }
 
-func (p *perClient) give(host string) {
+func (p *perClient) release(host string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.open[host]--; p.open[host] == 0 {

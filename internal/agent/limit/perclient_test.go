@@ -16,10 +16,10 @@ import (
 	"praetor/api/apitest"
 )
 
-// dials is a listener whose connections come from given addresses.
-type dials chan net.Conn
+// fakeListener is a listener whose connections come from given addresses.
+type fakeListener chan net.Conn
 
-func (d dials) Accept() (net.Conn, error) {
+func (d fakeListener) Accept() (net.Conn, error) {
 	c, ok := <-d
 	if !ok {
 		return nil, net.ErrClosed
@@ -27,30 +27,30 @@ func (d dials) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-func (d dials) Close() error   { close(d); return nil }
-func (d dials) Addr() net.Addr { return &net.TCPAddr{} }
+func (d fakeListener) Close() error   { close(d); return nil }
+func (d fakeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// from is a connection that counts how often it is closed and records what is
+// fakeConn is a connection that counts how often it is closed and records what is
 // written to it.
-type from struct {
+type fakeConn struct {
 	net.Conn
-	host   string
-	closed *int
-	heard  *strings.Builder
+	host    string
+	closed  *int
+	written *strings.Builder
 }
 
-func (f from) SetWriteDeadline(time.Time) error { return nil }
-func (f from) Write(p []byte) (int, error)      { return f.heard.Write(p) }
+func (f fakeConn) SetWriteDeadline(time.Time) error { return nil }
+func (f fakeConn) Write(p []byte) (int, error)      { return f.written.Write(p) }
 
-func (f from) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
-func (f from) Close() error         { *f.closed++; return nil }
+func (f fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
+func (f fakeConn) Close() error         { *f.closed++; return nil }
 
 // A client above its limit is refused, and others are not. The log says so once
 // a minute. Closing a connection makes room for another.
-func TestAClientAboveItsLimitIsRefusedAndLogged(t *testing.T) {
+func TestClientOverLimitIsRejectedAndLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var warnings []string
-		d := make(dials)
+		d := make(fakeListener)
 		l := PerClient(d, func() int { return 2 }, make(chan struct{}, 100), func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
 		accepted := make(chan net.Conn, 100)
 		go func() {
@@ -62,9 +62,9 @@ func TestAClientAboveItsLimitIsRefusedAndLogged(t *testing.T) {
 				accepted <- c
 			}
 		}()
-		closed, heard := 0, new(strings.Builder)
+		closed, written := 0, new(strings.Builder)
 		dial := func(host string) {
-			d <- from{host: host, closed: &closed, heard: heard}
+			d <- fakeConn{host: host, closed: &closed, written: written}
 			synctest.Wait()
 		}
 		for range 5 {
@@ -74,8 +74,8 @@ func TestAClientAboveItsLimitIsRefusedAndLogged(t *testing.T) {
 		if len(accepted) != 3 || closed != 3 || len(warnings) != 1 {
 			t.Errorf("%d accepted, %d closed, warnings %q; want 3, 3 and one", len(accepted), closed, warnings)
 		}
-		if n := strings.Count(heard.String(), "HTTP/1.1 429 Too Many Requests\r\n"); n != 3 {
-			t.Errorf("%d were told why, want 3: %s", n, heard)
+		if n := strings.Count(written.String(), "HTTP/1.1 429 Too Many Requests\r\n"); n != 3 {
+			t.Errorf("%d were told why, want 3: %s", n, written)
 		}
 		(<-accepted).Close()
 		dial("10.0.0.1") // there is room again
@@ -94,15 +94,15 @@ func TestAClientAboveItsLimitIsRefusedAndLogged(t *testing.T) {
 }
 
 // However many clients there are, the agent must keep some files for itself.
-func TestTheConnectionsOfAllClientsAreLimited(t *testing.T) {
+func TestTotalConnectionLimit(t *testing.T) {
 	var warnings []string
-	d, places := make(dials, 10), make(chan struct{}, 3)
-	first := PerClient(d, func() int { return 0 }, places, func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
-	other := make(dials, 10)
-	second := PerClient(other, func() int { return 0 }, places, nil)
-	closed, heard := 0, new(strings.Builder)
-	accept := func(l net.Listener, to dials, host string) net.Conn {
-		to <- from{host: host, closed: &closed, heard: heard}
+	d, slots := make(fakeListener, 10), make(chan struct{}, 3)
+	first := PerClient(d, func() int { return 0 }, slots, func(_ string, args ...any) { warnings = append(warnings, fmt.Sprint(args...)) })
+	other := make(fakeListener, 10)
+	second := PerClient(other, func() int { return 0 }, slots, nil)
+	closed, written := 0, new(strings.Builder)
+	accept := func(l net.Listener, to fakeListener, host string) net.Conn {
+		to <- fakeConn{host: host, closed: &closed, written: written}
 		c, err := l.Accept()
 		if err != nil {
 			t.Fatal(err)
@@ -112,13 +112,13 @@ func TestTheConnectionsOfAllClientsAreLimited(t *testing.T) {
 	accept(second, other, "10.0.0.1")
 	accept(first, d, "10.0.0.1")
 	last := accept(first, d, "10.0.0.2")
-	d <- from{host: "10.0.0.3", closed: &closed, heard: heard}
+	d <- fakeConn{host: "10.0.0.3", closed: &closed, written: written}
 	close(d)
 	if c, err := first.Accept(); err == nil {
 		t.Errorf("a fourth is taken: %v", c)
 	}
-	if !strings.HasPrefix(heard.String(), "HTTP/1.1 500 ") || closed != 1 || len(warnings) != 1 {
-		t.Errorf("%d closed, told %q, warnings %q", closed, heard, warnings)
+	if !strings.HasPrefix(written.String(), "HTTP/1.1 500 ") || closed != 1 || len(warnings) != 1 {
+		t.Errorf("%d closed, told %q, warnings %q", closed, written, warnings)
 	}
 	last.Close()
 	accept(second, other, "10.0.0.3")
@@ -126,20 +126,20 @@ func TestTheConnectionsOfAllClientsAreLimited(t *testing.T) {
 
 // Even with the lowest limit of open files that is known, a server must keep
 // enough for its log.
-func TestConnectionsLeaveFilesToTheAgent(t *testing.T) {
+func TestConnectionLimitsLeaveReservedFiles(t *testing.T) {
 	for _, n := range []OpenFiles{256, 1024, 4096, 1 << 20} {
-		others := n.Http(true) + n.Port(4352) + 2*n.Dns(2, 512) + 2*n.Gossip(128)
-		if own := int(n) - others; own < ownFiles || n.Http(true) < 64 || n.Http(false) <= n.Http(true) {
-			t.Errorf("%d files: %d are left to the agent, %d HTTP", n, own, n.Http(true))
+		conns := n.HTTP(true) + n.Port(4352) + 2*n.DNS(2, 512) + 2*n.Gossip(128)
+		if remaining := int(n) - conns; remaining < reservedFiles || n.HTTP(true) < 64 || n.HTTP(false) <= n.HTTP(true) {
+			t.Errorf("%d files: %d are left to the agent, %d HTTP", n, remaining, n.HTTP(true))
 		}
 	}
 }
 
 // A blocking query counts as a connection of its client until it ends. Its
 // answer has the headers from http_config.
-func TestABlockingQueryHoldsItsConnection(t *testing.T) {
+func TestBlockingQueryHoldsItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := make(dials)
+		d := make(fakeListener)
 		l := PerClient(d, func() int { return 1 }, make(chan struct{}, 100), func(string, ...any) {})
 		store := apitest.NewStore()
 		store.Put("a", "x")
@@ -157,17 +157,17 @@ func TestABlockingQueryHoldsItsConnection(t *testing.T) {
 			defer p.mu.Unlock()
 			return maps.Clone(p.open)
 		}
-		ours, theirs := net.Pipe()
-		d <- theirs
-		go func() { _, _ = io.WriteString(ours, "GET /v1/kv/a?index=11 HTTP/1.0\r\n\r\n") }()
+		client, server := net.Pipe()
+		d <- server
+		go func() { _, _ = io.WriteString(client, "GET /v1/kv/a?index=11 HTTP/1.0\r\n\r\n") }()
 		time.Sleep(5 * time.Second) // virtual time
 		if got := open(); got[""] != 1 {
 			t.Errorf("open connections %v, want one", got)
 		}
 		store.Put("a", "y")
-		answer, _ := io.ReadAll(ours)
-		if !strings.Contains(string(answer), "200 OK") || !strings.Contains(string(answer), "X-Own: set\r\n") {
-			t.Errorf("got %s", answer)
+		resp, _ := io.ReadAll(client)
+		if !strings.Contains(string(resp), "200 OK") || !strings.Contains(string(resp), "X-Own: set\r\n") {
+			t.Errorf("got %s", resp)
 		}
 		if got := open(); len(got) != 0 {
 			t.Errorf("open connections %v, want none", got)

@@ -5,33 +5,33 @@ import "time"
 // Queue limits work that many clients ask for at the same time. A few are
 // served, a few more wait for their turn, and all others are refused at once.
 type Queue struct {
-	Inside chan struct{} // a token for each client that is served or waits
-	served chan struct{}
+	Admitted chan struct{} // a token for each client that is served or waits
+	active   chan struct{}
 }
 
 // NewQueue returns a queue for so many clients that are served and so many that
 // wait.
-func NewQueue(served, waiting int) Queue {
-	return Queue{Inside: make(chan struct{}, served+waiting), served: make(chan struct{}, served)}
+func NewQueue(active, waiting int) Queue {
+	return Queue{Admitted: make(chan struct{}, active+waiting), active: make(chan struct{}, active)}
 }
 
 // Enter waits for a turn, but no longer than patience. It reports whether it
 // got one. The caller must then call Leave.
-func (t Queue) Enter(patience time.Duration) bool {
+func (q Queue) Enter(timeout time.Duration) bool {
 	select {
-	case t.Inside <- struct{}{}:
+	case q.Admitted <- struct{}{}:
 	default:
 		return false
 	}
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
-	case t.served <- struct{}{}:
+	case q.active <- struct{}{}:
 		return true
 	case <-timer.C:
-		<-t.Inside
+		<-q.Admitted
 		return false
 	}
 }
 
-func (t Queue) Leave() { <-t.served; <-t.Inside }
+func (q Queue) Leave() { <-q.active; <-q.Admitted }

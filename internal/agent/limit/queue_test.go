@@ -6,35 +6,35 @@ import (
 	"time"
 )
 
-func TestAQueueServesSomeLetsSomeWaitAndRefusesTheRest(t *testing.T) {
+func TestQueueLimitsActiveAndWaitingCallers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := NewQueue(2, 3)
+		q := NewQueue(2, 3)
 		got := make(chan bool, 6)
 		for range 6 {
-			go func() { got <- turns.Enter(time.Second) }()
+			go func() { got <- q.Enter(time.Second) }()
 		}
-		expect := func(taken, refused int) {
+		expect := func(admitted, rejected int) {
 			t.Helper()
 			synctest.Wait()
 			for len(got) > 0 {
 				if <-got {
-					taken--
+					admitted--
 				} else {
-					refused--
+					rejected--
 				}
 			}
-			if taken != 0 || refused != 0 {
-				t.Errorf("%d too few got a turn, %d too few were refused", taken, refused)
+			if admitted != 0 || rejected != 0 {
+				t.Errorf("%d too few got a turn, %d too few were refused", admitted, rejected)
 			}
 		}
 		expect(2, 1)
-		turns.Leave()
+		q.Leave()
 		expect(1, 0)
 		time.Sleep(time.Second) // of the fake clock
 		expect(0, 2)
-		turns.Leave()
-		turns.Leave()
-		if !turns.Enter(time.Second) {
+		q.Leave()
+		q.Leave()
+		if !q.Enter(time.Second) {
 			t.Error("no turn though nobody is served")
 		}
 	})

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// failoverTime is how long all datacenters that a query fails over to may take
+	// failoverTimeout is how long all datacenters that a query fails over to may take
 	// together. A DNS client gets an answer even then.
-	failoverTime = 3500 * time.Millisecond
-	// failoverStale is how old the state may be from which another datacenter
+	failoverTimeout = 3500 * time.Millisecond
+	// failoverMaxStale is how old the state may be from which another datacenter
 	// answers. If its servers have no leader and know nothing newer, the next
 	// datacenter is better.
-	failoverStale = 10 * time.Second
-	// A datacenter that has not answered in its time has only hastyTime for a while,
+	failoverMaxStale = 10 * time.Second
+	// A datacenter that has not answered in its time has only penaltyTimeout for a while,
 	// so that its clients soon get their answer from the next one.
-	hastyTime  = 400 * time.Millisecond
-	hastyAfter = 30 * time.Second
+	penaltyTimeout = 400 * time.Millisecond
+	penaltyPeriod  = 30 * time.Second
 )
 
 // Elsewhere returns how a prepared query reaches other datacenters. nearest has
@@ -33,42 +33,42 @@ func (s *Source) Elsewhere(ctx context.Context, nearest []string) catalog.Elsewh
 	if len(nearest) == 0 {
 		return catalog.Elsewhere{}
 	}
-	end := time.Now().Add(failoverTime)
-	if d, ok := ctx.Deadline(); ok && d.Before(end) {
-		end = d
+	deadline := time.Now().Add(failoverTimeout)
+	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
+		deadline = d
 	}
 	return catalog.Elsewhere{Nearest: nearest, Ask: func(dc string, q *catalog.Query) ([]catalog.Instance, error) {
-		patience := time.Until(end) / 2
-		failed, ok := s.silent.Load(dc)
-		hasty := ok && time.Since(failed.(time.Time)) < hastyAfter
-		if hasty {
-			patience = min(patience, hastyTime)
+		timeout := time.Until(deadline) / 2
+		failedAt, ok := s.timedOut.Load(dc)
+		penalized := ok && time.Since(failedAt.(time.Time)) < penaltyPeriod
+		if penalized {
+			timeout = min(timeout, penaltyTimeout)
 		}
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		found, err := s.selected(ctx, dc, &q.Service)
+		found, err := s.selectRemote(ctx, dc, &q.Service)
 		switch {
 		case err == nil:
-			s.silent.Delete(dc)
-		case !hasty && errors.Is(err, context.DeadlineExceeded):
-			s.silent.Store(dc, time.Now())
+			s.timedOut.Delete(dc)
+		case !penalized && errors.Is(err, context.DeadlineExceeded):
+			s.timedOut.Store(dc, time.Now())
 		}
 		return found, err
 	}}
 }
 
-// selected returns the instances in another datacenter that a query selects.
-func (s *Source) selected(ctx context.Context, dc string, q *catalog.ServiceQuery) ([]catalog.Instance, error) {
-	maxStale, bounded := state.MaxStale(ctx)
-	if !bounded || maxStale > failoverStale {
-		maxStale = failoverStale
+// selectRemote returns the instances in another datacenter that a query selects.
+func (s *Source) selectRemote(ctx context.Context, dc string, q *catalog.ServiceQuery) ([]catalog.Instance, error) {
+	maxStale, hasLimit := state.MaxStale(ctx)
+	if !hasLimit || maxStale > failoverMaxStale {
+		maxStale = failoverMaxStale
 	}
 	var found []api.ServiceEntry
-	if err := s.get(ctx, "/v1/health/service/"+q.Service, narrowed(remoteRead(dc, maxStale), q), &found); err != nil {
+	if err := s.get(ctx, "/v1/health/service/"+q.Service, addQueryFilters(remoteReadParams(dc, maxStale), q), &found); err != nil {
 		return nil, err
 	}
 	var selected []catalog.Instance
-	for _, i := range instances(found) {
+	for _, i := range toInstances(found) {
 		if q.Selects(i) {
 			selected = append(selected, i)
 		}
@@ -76,9 +76,9 @@ func (s *Source) selected(ctx context.Context, dc string, q *catalog.ServiceQuer
 	return selected, nil
 }
 
-// narrowed adds to v the parameters that leave out, over there, most of what the query
+// addQueryFilters adds to v the parameters that leave out, over there, most of what the query
 // does not select.
-func narrowed(v url.Values, q *catalog.ServiceQuery) url.Values {
+func addQueryFilters(v url.Values, q *catalog.ServiceQuery) url.Values {
 	if q.OnlyPassing && len(q.IgnoreCheckIDs) == 0 {
 		v.Set("passing", "")
 	}

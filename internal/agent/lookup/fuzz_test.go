@@ -7,9 +7,9 @@ import (
 	"praetor/catalog"
 )
 
-// FuzzAnswer decodes what another datacenter may answer: nothing makes it panic, and
+// FuzzRemoteResponse decodes what another datacenter may answer: nothing makes it panic, and
 // no instance is half there.
-func FuzzAnswer(f *testing.F) {
+func FuzzRemoteResponse(f *testing.F) {
 	f.Add([]byte(`[{"Node": {"Node": "n1"}, "Service": {"Service": "web"}, "Checks": [{"Status": "passing", "Definition": {"a": 1}}]}]`))
 	f.Add([]byte(`null`))
 	f.Add([]byte(`{"Node": null, "Service": "web", "Nodes": [{}, null]}`))

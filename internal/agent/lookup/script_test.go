@@ -32,11 +32,11 @@ import (
 //	dig NAME [TYPE]             asks the DNS of dc1's server, and that of a client agent there
 //	execute QUERY               the same over HTTP
 func TestScripts(t *testing.T) {
-	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string { return newWorld(t).run })
+	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string { return newFixture(t).run })
 }
 
-// world is what dc1 sees.
-type world struct {
+// fixture is what dc1 sees.
+type fixture struct {
 	t       *testing.T
 	servers map[string]*api.API
 	links   map[string]string
@@ -44,8 +44,8 @@ type world struct {
 	client  *api.API
 }
 
-func newWorld(t *testing.T) *world {
-	w := &world{t: t, servers: map[string]*api.API{}, links: map[string]string{}}
+func newFixture(t *testing.T) *fixture {
+	w := &fixture{t: t, servers: map[string]*api.API{}, links: map[string]string{}}
 	for _, dc := range []string{"dc2", "dc3"} {
 		w.servers[dc] = api.New(api.Config{Datacenter: dc, Agent: &apitest.Agent{}, Store: apitest.NewStore()})
 	}
@@ -55,10 +55,10 @@ func newWorld(t *testing.T) *world {
 	elsewhere := func(ctx context.Context) catalog.Elsewhere { return source.Elsewhere(ctx, w.Names()[1:]) }
 	server := api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: store, Datacenters: w, Elsewhere: elsewhere})
 	w.servers["dc1"] = server
-	own := &dns.Snapshot{State: func() *catalog.State { return store.View().Catalog }, Datacenter: "dc1", Elsewhere: elsewhere}
-	source = lookup.New(cfg, own, server)
+	local := &dns.Snapshot{State: func() *catalog.State { return store.View().Catalog }, Datacenter: "dc1", Elsewhere: elsewhere}
+	source = lookup.New(cfg, local, server)
 	w.client = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: server})
-	for _, src := range []dns.Source{source, lookup.New(cfg, own, w.client)} {
+	for _, src := range []dns.Source{source, lookup.New(cfg, local, w.client)} {
 		h, err := dns.NewHandler(dns.DefaultConfig(), src)
 		if err != nil {
 			t.Fatal(err)
@@ -69,16 +69,16 @@ func newWorld(t *testing.T) *world {
 }
 
 // Names implements api.Datacenters.
-func (w *world) Names() []string { return []string{"dc1", "dc3", "dc2"} }
+func (w *fixture) Names() []string { return []string{"dc1", "dc3", "dc2"} }
 
 // Coordinates implements api.Datacenters.
-func (w *world) Coordinates() []api.DatacenterCoordinates { return nil }
+func (w *fixture) Coordinates() []api.DatacenterCoordinates { return nil }
 
 // Check implements api.Datacenters.
-func (w *world) Check(context.Context) ([]api.ServerReach, error) { return nil, nil }
+func (w *fixture) Check(context.Context) ([]api.ServerReach, error) { return nil, nil }
 
 // Forward implements api.Datacenters.
-func (w *world) Forward(dc string) (http.Handler, error) {
+func (w *fixture) Forward(dc string) (http.Handler, error) {
 	if !slices.Contains(w.Names(), dc) {
 		return nil, errors.New("No path to datacenter \"" + dc + "\"")
 	}
@@ -95,7 +95,7 @@ func (w *world) Forward(dc string) (http.Handler, error) {
 	}), nil
 }
 
-func (w *world) run(c script.Command) string {
+func (w *fixture) run(c script.Command) string {
 	switch c.Verb {
 	case "PUT", "POST":
 		out := httptest.NewRecorder()

@@ -35,14 +35,14 @@ type Source struct {
 	dns.Source // answers about the own datacenter
 	cfg        atomic.Pointer[Config]
 	api        http.Handler
-	places     places
-	silent     sync.Map // when a datacenter last failed to answer in its time, by name
+	limiter    limiter
+	timedOut   sync.Map // when a datacenter last failed to answer in its time, by name
 }
 
 // New returns a Source that asks own about the agent's own datacenter. About others
 // it asks the agent's HTTP API.
-func New(cfg Config, own dns.Source, api http.Handler) *Source {
-	s := &Source{Source: own, api: api}
+func New(cfg Config, local dns.Source, api http.Handler) *Source {
+	s := &Source{Source: local, api: api}
 	s.Configure(cfg)
 	return s
 }
@@ -50,21 +50,21 @@ func New(cfg Config, own dns.Source, api http.Handler) *Source {
 // Configure replaces the configuration. It is safe to call during lookups.
 func (s *Source) Configure(cfg Config) { s.cfg.Store(&cfg) }
 
-// isOwn reports whether dc is the agent's own datacenter.
-func (s *Source) isOwn(dc string) bool { return strings.EqualFold(dc, s.cfg.Load().Datacenter) }
+// isLocal reports whether dc is the agent's own datacenter.
+func (s *Source) isLocal(dc string) bool { return strings.EqualFold(dc, s.cfg.Load().Datacenter) }
 
-// bounded returns the context for a lookup in the agent's own datacenter.
-func (s *Source) bounded(ctx context.Context) context.Context {
+// withMaxStale returns the context for a lookup in the agent's own datacenter.
+func (s *Source) withMaxStale(ctx context.Context) context.Context {
 	return state.WithMaxStale(ctx, s.cfg.Load().MaxStale)
 }
 
 // ByAddress returns the nodes and services with that address.
 func (s *Source) ByAddress(ctx context.Context, dc string, ip netip.Addr) (dns.Holders, error) {
-	return s.Source.ByAddress(s.bounded(ctx), dc, ip)
+	return s.Source.ByAddress(s.withMaxStale(ctx), dc, ip)
 }
 
-// remoteRead returns the parameters of a read in another datacenter.
-func remoteRead(dc string, maxStale time.Duration) url.Values {
+// remoteReadParams returns the parameters of a read in another datacenter.
+func remoteReadParams(dc string, maxStale time.Duration) url.Values {
 	if maxStale == 0 {
 		return url.Values{"dc": {dc}, "leader": {""}} // overrides discovery_max_stale there
 	}
@@ -73,11 +73,11 @@ func remoteRead(dc string, maxStale time.Duration) url.Values {
 
 // Node returns the node with that name, or nil if there is none.
 func (s *Source) Node(ctx context.Context, dc, name string) (*catalog.Node, error) {
-	if s.isOwn(dc) {
-		return s.Source.Node(s.bounded(ctx), dc, name)
+	if s.isLocal(dc) {
+		return s.Source.Node(s.withMaxStale(ctx), dc, name)
 	}
 	var found api.NodeServices
-	if err := s.ask(ctx, dc, "/v1/catalog/node/"+name, &found); err != nil {
+	if err := s.getRemote(ctx, dc, "/v1/catalog/node/"+name, &found); err != nil {
 		return nil, err
 	}
 	if found.Node == nil || !strings.EqualFold(found.Node.Node, name) { // its ID may begin with the name
@@ -88,35 +88,35 @@ func (s *Source) Node(ctx context.Context, dc, name string) (*catalog.Node, erro
 
 // Service returns all instances of the service, healthy or not.
 func (s *Source) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
-	if s.isOwn(dc) {
-		return s.Source.Service(s.bounded(ctx), dc, name)
+	if s.isLocal(dc) {
+		return s.Source.Service(s.withMaxStale(ctx), dc, name)
 	}
 	var found []api.ServiceEntry
-	if err := s.ask(ctx, dc, "/v1/health/service/"+name, &found); err != nil {
+	if err := s.getRemote(ctx, dc, "/v1/health/service/"+name, &found); err != nil {
 		return nil, err
 	}
-	return instances(found), nil
+	return toInstances(found), nil
 }
 
 // Query executes the prepared query with that name. It returns nil if there is no
 // such query.
-func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, who catalog.Asker) (*dns.QueryAnswer, error) {
-	if s.isOwn(dc) {
-		if leave, ok := s.places.enter(name + ".query"); ok { // it may fail over
-			defer leave()
-			return s.Source.Query(s.bounded(ctx), rng, dc, name, who)
+func (s *Source) Query(ctx context.Context, rng *rand.Rand, dc, name string, source catalog.Asker) (*dns.QueryAnswer, error) {
+	if s.isLocal(dc) {
+		if release, ok := s.limiter.acquire(name + ".query"); ok { // it may fail over
+			defer release()
+			return s.Source.Query(s.withMaxStale(ctx), rng, dc, name, source)
 		}
 		return nil, errBusy
 	}
 	var found api.QueryExecution
-	switch err := s.ask(ctx, dc, "/v1/query/"+name+"/execute", &found); {
-	case isMissing(err):
+	switch err := s.getRemote(ctx, dc, "/v1/query/"+name+"/execute", &found); {
+	case isNotFound(err):
 		return nil, nil
 	case err != nil:
 		return nil, err
 	}
 	return &dns.QueryAnswer{Service: found.Service, DNS: found.DNS, Execution: catalog.Execution{
-		Instances: instances(found.Nodes), Sorted: true, Datacenter: found.Datacenter, Failovers: found.Failovers,
+		Instances: toInstances(found.Nodes), Sorted: true, Datacenter: found.Datacenter, Failovers: found.Failovers,
 	}}, nil
 }
 
@@ -126,25 +126,25 @@ func (s *Source) Datacenters(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// ask asks another datacenter, unless too many questions wait for it already.
-func (s *Source) ask(ctx context.Context, dc, path string, answer any) error {
-	leave, ok := s.places.enter(dc)
+// getRemote asks another datacenter, unless too many questions wait for it already.
+func (s *Source) getRemote(ctx context.Context, dc, path string, dst any) error {
+	release, ok := s.limiter.acquire(dc)
 	if !ok {
 		return errBusy
 	}
-	defer leave()
-	q := remoteRead(dc, s.cfg.Load().MaxStale)
+	defer release()
+	q := remoteReadParams(dc, s.cfg.Load().MaxStale)
 	if s.cfg.Load().Cache {
 		q.Set("cached", "")
 	}
-	if err := s.get(ctx, path, q, answer); err != nil {
+	if err := s.get(ctx, path, q, dst); err != nil {
 		return fmt.Errorf("ask datacenter %s: %w", dc, err)
 	}
 	return nil
 }
 
-// instances converts the instances in an answer of the HTTP API.
-func instances(entries []api.ServiceEntry) []catalog.Instance {
+// toInstances converts the instances in an answer of the HTTP API.
+func toInstances(entries []api.ServiceEntry) []catalog.Instance {
 	all := make([]catalog.Instance, len(entries))
 	for i, e := range entries {
 		node, s := catalog.Node(e.Node), e.Service

@@ -14,7 +14,7 @@ import (
 	"praetor/catalog"
 )
 
-func TestTheConfigurationSaysHowFreshAnAnswerMustBe(t *testing.T) {
+func TestConfigControlsStalenessAndCaching(t *testing.T) {
 	for _, test := range []struct {
 		cfg  Config
 		want string
@@ -37,8 +37,8 @@ func TestTheConfigurationSaysHowFreshAnAnswerMustBe(t *testing.T) {
 }
 
 // An answer that is no JSON, or too long, is an error and not an empty service.
-func TestABrokenAnswerIsAnError(t *testing.T) {
-	for _, body := range []string{"", "<html>", `[{"Node"`, strings.Repeat(" ", maxAnswer+1)} {
+func TestMalformedResponseIsAnError(t *testing.T) {
+	for _, body := range []string{"", "<html>", `[{"Node"`, strings.Repeat(" ", maxResponse+1)} {
 		s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }))
 		if found, err := s.Service(t.Context(), "dc2", "web"); err == nil {
 			t.Errorf("%d bytes are taken for %v", len(body), found)
@@ -47,7 +47,7 @@ func TestABrokenAnswerIsAnError(t *testing.T) {
 }
 
 // A datacenter that does not answer must not take the places of the others.
-func TestQuestionsForOneDatacenterAreLimited(t *testing.T) {
+func TestPendingLookupsAreLimitedPerDatacenter(t *testing.T) {
 	arrived, release := make(chan bool), make(chan bool)
 	s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("dc") == "dark" {
@@ -56,69 +56,69 @@ func TestQuestionsForOneDatacenterAreLimited(t *testing.T) {
 		}
 		_, _ = io.WriteString(w, "[]")
 	}))
-	ask := func(dc string) error {
+	query := func(dc string) error {
 		_, err := s.Service(t.Context(), dc, "web")
 		return err
 	}
 	done := make(chan error)
-	for range placesEach {
-		go func() { done <- ask("dark") }()
+	for range maxPendingPerKey {
+		go func() { done <- query("dark") }()
 		<-arrived
 	}
-	if err := ask("dark"); !errors.Is(err, errBusy) {
+	if err := query("dark"); !errors.Is(err, errBusy) {
 		t.Errorf("one question more: %v", err)
 	}
-	if err := ask("dc2"); err != nil {
+	if err := query("dc2"); err != nil {
 		t.Errorf("another datacenter: %v", err)
 	}
 	close(release)
-	for range placesEach {
+	for range maxPendingPerKey {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	}
-	if s.places.all != 0 || len(s.places.taken) != 0 {
-		t.Errorf("places are still taken: %+v", &s.places)
+	if s.limiter.total != 0 || len(s.limiter.pending) != 0 {
+		t.Errorf("places are still taken: %+v", &s.limiter)
 	}
 }
 
 // Only the first client waits long for a datacenter that is dark, and now and then
 // another one, which finds out that it is back.
-func TestASilentDatacenterHoldsUpFewClients(t *testing.T) {
+func TestUnresponsiveDatacenterDelaysFewClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dark := true
+		down := true
 		s := New(Config{}, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if dark {
+			if down {
 				<-r.Context().Done()
 			}
 			_, _ = io.WriteString(w, "[]")
 		}))
-		ask := func() (took time.Duration, err error) {
-			begun := time.Now()
+		query := func() (elapsed time.Duration, err error) {
+			start := time.Now()
 			_, err = s.Elsewhere(t.Context(), []string{"dc2"}).Ask("dc2", &catalog.Query{})
-			return time.Since(begun), err
+			return time.Since(start), err
 		}
-		for _, want := range []time.Duration{failoverTime / 2, hastyTime, hastyTime} {
-			if took, err := ask(); took != want || err == nil {
-				t.Errorf("a client waits %v (%v), want %v", took, err, want)
+		for _, want := range []time.Duration{failoverTimeout / 2, penaltyTimeout, penaltyTimeout} {
+			if elapsed, err := query(); elapsed != want || err == nil {
+				t.Errorf("a client waits %v (%v), want %v", elapsed, err, want)
 			}
 		}
-		time.Sleep(hastyAfter)
-		if took, _ := ask(); took != failoverTime/2 {
-			t.Errorf("later a client waits %v, want %v", took, failoverTime/2)
+		time.Sleep(penaltyPeriod)
+		if elapsed, _ := query(); elapsed != failoverTimeout/2 {
+			t.Errorf("later a client waits %v, want %v", elapsed, failoverTimeout/2)
 		}
-		dark = false
-		if took, err := ask(); took != 0 || err != nil {
-			t.Errorf("when it is back, a client waits %v (%v)", took, err)
+		down = false
+		if elapsed, err := query(); elapsed != 0 || err != nil {
+			t.Errorf("when it is back, a client waits %v (%v)", elapsed, err)
 		}
-		dark = true
-		if took, _ := ask(); took != failoverTime/2 {
-			t.Errorf("when it is dark again, a client waits %v, want %v", took, failoverTime/2)
+		down = true
+		if elapsed, _ := query(); elapsed != failoverTimeout/2 {
+			t.Errorf("when it is dark again, a client waits %v, want %v", elapsed, failoverTimeout/2)
 		}
 	})
 }
 
-func TestAnIncompleteRemoteQueryIsAnErrorAndNotAnEmptyResult(t *testing.T) {
+func TestIncompleteRemoteQueryIsAnError(t *testing.T) {
 	s := New(Config{Datacenter: "dc1"}, nil, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set(api.HeaderIncomplete, "true")
 		fmt.Fprint(w, `{"Nodes": []}`)

@@ -19,8 +19,8 @@ func NewClock() Clock { return Clock{time.Now()} }
 // Now returns the time since the agent started.
 func (c Clock) Now() time.Duration { return time.Since(c.start) }
 
-// Both reads the wall clock and the agent's clock at the same moment.
-func (c Clock) Both() (wall, monotonic time.Duration) {
+// WallAndMonotonic reads the wall clock and the agent's clock at the same moment.
+func (c Clock) WallAndMonotonic() (wall, monotonic time.Duration) {
 	t := time.Now()
 	return time.Duration(t.UnixNano()), t.Sub(c.start)
 }
@@ -37,7 +37,7 @@ type Loop struct {
 	inbox    chan func(now time.Duration)
 	Tick     func(now time.Duration) // tells the core that its deadline has come
 	Deadline func() time.Duration    // returns the core's deadline
-	Settle   func(now time.Duration) // carries out the core's effects; must not wait
+	Flush    func(now time.Duration) // carries out the core's effects; must not wait
 	Done     chan struct{}           // closed when Run has returned
 }
 
@@ -66,7 +66,7 @@ func (l *Loop) Run(ctx context.Context) {
 		case f := <-l.inbox:
 			now := l.Now()
 			f(now)
-			l.burst(now + burstTime)
+			l.runBurst(now + burstTime)
 		case <-timer.C:
 		case <-ctx.Done():
 			return
@@ -75,15 +75,15 @@ func (l *Loop) Run(ctx context.Context) {
 		if l.Deadline() <= now {
 			l.Tick(now)
 		}
-		l.Settle(now)
+		l.Flush(now)
 		timer.Reset(max(0, l.Deadline()-l.Now()))
 	}
 }
 
-// burst runs the events that are queued already. It begins no new event after
+// runBurst runs the events that are queued already. It begins no new event after
 // the time until.
-func (l *Loop) burst(until time.Duration) {
-	for n := 0; n < burstSize && l.Now() < until; n++ {
+func (l *Loop) runBurst(deadline time.Duration) {
+	for n := 0; n < burstSize && l.Now() < deadline; n++ {
 		select {
 		case f := <-l.inbox:
 			f(l.Now())

@@ -12,10 +12,10 @@ import (
 // context ends. Otherwise, a service could be deregistered while its file
 // stays, because the client has gone. The service would be back after a
 // restart.
-func TestCallWaitsForAQueuedEvent(t *testing.T) {
+func TestCallWaitsForQueuedEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(NewClock())
-		l.Tick, l.Settle = func(time.Duration) {}, func(time.Duration) {}
+		l.Tick, l.Flush = func(time.Duration) {}, func(time.Duration) {}
 		l.Deadline = func() time.Duration { return math.MaxInt64 }
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
@@ -24,14 +24,14 @@ func TestCallWaitsForAQueuedEvent(t *testing.T) {
 		if err := l.Post(ctx, func(time.Duration) { <-busy }); err != nil {
 			t.Fatal(err)
 		}
-		asker, giveUp := context.WithCancel(ctx)
-		ran, ended := false, make(chan error, 1)
-		go func() { ended <- l.Call(asker, func(time.Duration) { ran = true }) }()
+		callCtx, cancelCall := context.WithCancel(ctx)
+		ran, result := false, make(chan error, 1)
+		go func() { result <- l.Call(callCtx, func(time.Duration) { ran = true }) }()
 		synctest.Wait()
-		giveUp()
+		cancelCall()
 		synctest.Wait()
 		close(busy)
-		if err := <-ended; err != nil || !ran {
+		if err := <-result; err != nil || !ran {
 			t.Errorf("call: %v, ran %v", err, ran)
 		}
 	})
@@ -43,18 +43,18 @@ func TestSlowEventsDoNotDelayEffects(t *testing.T) {
 		l := New(NewClock())
 		l.Tick = func(time.Duration) {}
 		l.Deadline = func() time.Duration { return time.Hour }
-		waiting, most := 0, 0
-		l.Settle = func(time.Duration) { most, waiting = max(most, waiting), 0 }
+		pending, maxPending := 0, 0
+		l.Flush = func(time.Duration) { maxPending, pending = max(maxPending, pending), 0 }
 		for range 20 {
-			l.TryPost(func(time.Duration) { waiting++; time.Sleep(burstTime / 2) }) // of the fake clock
+			l.TryPost(func(time.Duration) { pending++; time.Sleep(burstTime / 2) }) // of the fake clock
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		go l.Run(ctx)
 		time.Sleep(time.Minute)
 		cancel()
 		<-l.Done
-		if most != 2 {
-			t.Errorf("effects of %d events were carried out together, want 2", most)
+		if maxPending != 2 {
+			t.Errorf("effects of %d events were carried out together, want 2", maxPending)
 		}
 	})
 }

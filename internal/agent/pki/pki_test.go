@@ -19,7 +19,7 @@ func must[T any](v T, err error) T {
 }
 
 // The files in testdata were made by 'consul tls' of version 1.7.3.
-func TestCertificatesOfConsulAreAccepted(t *testing.T) {
+func TestConsulCertificatesAreAccepted(t *testing.T) {
 	cas := Pool(must(Read("testdata/consul-agent-ca.pem"))...)
 	for role, isServer := range map[string]bool{"server": true, "cli": false} {
 		chain := must(Read("testdata/dc1-" + role + "-consul-0.pem"))
@@ -32,15 +32,15 @@ func TestCertificatesOfConsulAreAccepted(t *testing.T) {
 	}
 }
 
-func TestUselessCertificatesAreNoticed(t *testing.T) {
+func TestUnusableCertificatesAreRejected(t *testing.T) {
 	r := Request{Name: "a.consul", Lifetime: day}
 	ca := must(NewCA(Request{Name: "CA", DNS: []string{"consul"}, Lifetime: day}))
-	_, outside := Issue(ca, Request{Name: "example.com", Lifetime: day})
-	_, byLeaf := Issue(must(Issue(ca, r)), r)
-	oneEnd := must(sign(ca, r, &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}))
+	_, errOutsideDomain := Issue(ca, Request{Name: "example.com", Lifetime: day})
+	_, errSignedByLeaf := Issue(must(Issue(ca, r)), r)
+	serverOnly := must(sign(ca, r, &x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}))
 	for want, err := range map[string]error{
-		"not authorized to sign": outside, "not that of a CA": byLeaf,
-		"both server and client": VerifyAgent(Chain{oneEnd.Leaf}, Pool(ca.Leaf), time.Now()),
+		"not authorized to sign": errOutsideDomain, "not that of a CA": errSignedByLeaf,
+		"both server and client": VerifyAgent(Chain{serverOnly.Leaf}, Pool(ca.Leaf), time.Now()),
 	} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
@@ -48,7 +48,7 @@ func TestUselessCertificatesAreNoticed(t *testing.T) {
 	}
 }
 
-func TestAChainMayHaveIntermediates(t *testing.T) {
+func TestChainWithIntermediate(t *testing.T) {
 	root := must(NewCA(Request{Name: "root", Lifetime: 9 * day}))
 	middle := must(sign(root, Request{Name: "middle", Lifetime: day}, &x509.Certificate{IsCA: true}))
 	chain := Chain{must(Issue(middle, Request{Name: "leaf", Lifetime: 2 * day})).Leaf, middle.Leaf}
@@ -57,20 +57,20 @@ func TestAChainMayHaveIntermediates(t *testing.T) {
 	}
 }
 
-func TestWhenACertificateIsDue(t *testing.T) {
-	made := time.Unix(0, 0)
+func TestCheckExpiry(t *testing.T) {
+	issued := time.Unix(0, 0)
 	for _, c := range []struct {
 		life, age time.Duration
 		want      string
 	}{{365, 334, "<nil>"}, {365, 336, "soon"}, {365, 366, "expired"}, {8, 5, "<nil>"}, {8, 7, "soon"}} {
-		err := Due(&x509.Certificate{NotBefore: made, NotAfter: made.Add(c.life * day)}, made.Add(c.age*day))
+		err := CheckExpiry(&x509.Certificate{NotBefore: issued, NotAfter: issued.Add(c.life * day)}, issued.Add(c.age*day))
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("day %d of %d: got %v, want %q", c.age, c.life, err, c.want)
 		}
 	}
 }
 
-func TestAFolderOfCAsIsSearched(t *testing.T) {
+func TestReadCAsSearchesDirectory(t *testing.T) {
 	if all, err := ReadCAs("", "."); err != nil || len(all) != 3 {
 		t.Errorf("%d certificates, %v", len(all), err)
 	}

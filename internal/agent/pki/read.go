@@ -13,9 +13,9 @@ import (
 	"regexp"
 )
 
-// maxFile is the size in bytes of the largest file that is read. The bundle of
+// maxFileSize is the size in bytes of the largest file that is read. The bundle of
 // all public CAs has about a twentieth of it.
-const maxFile = 4 << 20
+const maxFileSize = 4 << 20
 
 var errNoCertificate = errors.New("it has no certificate in PEM form")
 
@@ -28,35 +28,35 @@ func readFile(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	if len(b) > maxFile {
-		return nil, fmt.Errorf("%s: it has more than %d bytes", name, maxFile)
+	b, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
+	if len(b) > maxFileSize {
+		return nil, fmt.Errorf("%s: it has more than %d bytes", name, maxFileSize)
 	}
 	return b, err
 }
 
 // parse returns the certificates in a PEM text, at least one. A damaged block is
 // an error, although pem.Decode would skip it.
-func parse(text []byte) (all []*x509.Certificate, err error) {
-	unmatched := len(boundary.FindAllIndex(text, -1))
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+func parse(data []byte) (certs []*x509.Certificate, err error) {
+	unmatched := len(boundary.FindAllIndex(data, -1))
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		unmatched -= 2
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("certificate %d: %w", len(all)+1, err)
+			return nil, fmt.Errorf("certificate %d: %w", len(certs)+1, err)
 		}
-		all = append(all, c)
+		certs = append(certs, c)
 	}
 	if unmatched > 0 {
 		return nil, errors.New("it has a PEM block that is truncated or corrupt")
 	}
-	if len(all) == 0 {
+	if len(certs) == 0 {
 		return nil, errNoCertificate
 	}
-	return all, nil
+	return certs, nil
 }
 
 // Read returns the certificates in a file, at least one.
@@ -74,7 +74,7 @@ func Read(file string) ([]*x509.Certificate, error) {
 
 // ReadCAs returns the certificates in file or, if that is "", in all files
 // below dir. If both are "", there are none.
-func ReadCAs(file, dir string) (all []*x509.Certificate, err error) {
+func ReadCAs(file, dir string) (certs []*x509.Certificate, err error) {
 	switch {
 	case file != "":
 		return Read(file)
@@ -93,13 +93,13 @@ func ReadCAs(file, dir string) (all []*x509.Certificate, err error) {
 		if errors.Is(err, errNoCertificate) {
 			return nil
 		}
-		all = append(all, more...)
+		certs = append(certs, more...)
 		return err
 	})
-	if err == nil && len(all) == 0 {
+	if err == nil && len(certs) == 0 {
 		err = fmt.Errorf("%s: %w", dir, errNoCertificate)
 	}
-	return all, err
+	return certs, err
 }
 
 // ReadPair returns a certificate with its private key, and its parsed chain.

@@ -53,15 +53,15 @@ func VerifyAgent(c Chain, cas *x509.CertPool, now time.Time) error {
 	return err
 }
 
-// Due returns an error if a certificate has expired or must be renewed soon: in
+// CheckExpiry returns an error if a certificate has expired or must be renewed soon: in
 // its last 30 days, or in the last quarter of a shorter life.
-func Due(c *x509.Certificate, now time.Time) error {
-	at := c.NotAfter.UTC().Format(time.RFC3339)
+func CheckExpiry(c *x509.Certificate, now time.Time) error {
+	expiry := c.NotAfter.UTC().Format(time.RFC3339)
 	switch left := c.NotAfter.Sub(now); {
 	case left < 0:
-		return fmt.Errorf("the certificate %q expired at %s", c.Subject.CommonName, at)
+		return fmt.Errorf("the certificate %q expired at %s", c.Subject.CommonName, expiry)
 	case left < min(30*24*time.Hour, c.NotAfter.Sub(c.NotBefore)/4):
-		return fmt.Errorf("the certificate %q expires soon, at %s", c.Subject.CommonName, at)
+		return fmt.Errorf("the certificate %q expires soon, at %s", c.Subject.CommonName, expiry)
 	}
 	return nil
 }

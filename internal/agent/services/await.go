@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// syncPatience is how long the answer to a registration waits for the catalog.
-const syncPatience = time.Second
+// syncTimeout is how long the answer to a registration waits for the catalog.
+const syncTimeout = time.Second
 
 // syncWaiters are the requests that wait for the catalog. Only the loop uses
 // them.
 type syncWaiters struct {
-	list []syncWaiter
-	slow bool // one has waited in vain: nobody waits until a server answers
+	list     []syncWaiter
+	timedOut bool // one has waited in vain: nobody waits until a server answers
 }
 
 type syncWaiter struct {
@@ -33,15 +33,15 @@ func (r *Registry) awaitCatalog(ctx context.Context, service string) {
 	select {
 	case <-w.done:
 	case <-ctx.Done():
-	case <-time.After(syncPatience):
-		r.loop.Post(r.ctx, func(time.Duration) { r.waiters.slow = true })
+	case <-time.After(syncTimeout):
+		r.loop.Post(r.ctx, func(time.Duration) { r.waiters.timedOut = true })
 	}
 }
 
 // releaseWaiters ends the waits that have no reason any more.
 func (r *Registry) releaseWaiters() {
 	r.waiters.list = slices.DeleteFunc(r.waiters.list, func(w syncWaiter) bool {
-		if r.state.Syncing(w.service) && !r.waiters.slow && !r.leaving {
+		if r.state.Syncing(w.service) && !r.waiters.timedOut && !r.leaving {
 			return false
 		}
 		close(w.done)

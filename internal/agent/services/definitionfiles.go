@@ -25,29 +25,29 @@ const (
 	maintenanceFiles = "maintenance"
 )
 
-// define replaces the definitions that came from files. It logs and returns those
+// replaceFileDefinitions replaces the definitions that came from files. It logs and returns those
 // that cannot be used, and uses the others.
-func (r *Registry) define(now time.Duration, services []local.Service, checks []local.Check) (unusable []error) {
+func (r *Registry) replaceFileDefinitions(now time.Duration, services []local.Service, checks []local.Check) (unusable []error) {
 	before := r.services()
 	unusable = r.state.Replace(now, services, checks)
 	for _, err := range unusable {
 		r.log.Error("agent: a definition from the configuration files cannot be used", "error", err)
 	}
-	stays := map[string]bool{}
+	remaining := map[string]bool{}
 	for _, s := range r.services() {
-		stays[s.ID] = true
+		remaining[s.ID] = true
 	}
 	for _, s := range before {
 		// The service may have been registered over HTTP before a file defined
 		// it. Its old definition must not come back after a restart.
-		if !stays[s.ID] {
-			r.forget(serviceFiles, s.ID)
+		if !remaining[s.ID] {
+			r.removeFiles(serviceFiles, s.ID)
 		}
 	}
 	for _, id := range r.state.RemovedChecks() { // they belonged to services that are not defined any more
-		r.forget(checkFiles, id)
-		if service, ok := local.MaintainedBy(id); ok {
-			r.forget(maintenanceFiles, service)
+		r.removeFiles(checkFiles, id)
+		if service, ok := local.MaintenanceServiceID(id); ok {
+			r.removeFiles(maintenanceFiles, service)
 		}
 	}
 	return unusable
@@ -94,7 +94,7 @@ func (r *Registry) restoreMaintenance(now time.Duration) error {
 		err = r.state.AddCheck(now, d)
 		var unknown *local.UnknownError
 		if errors.As(err, &unknown) && !r.unusable.has(d.ServiceID) {
-			r.forget(maintenanceFiles, d.ServiceID) // the service was removed while the agent was down
+			r.removeFiles(maintenanceFiles, d.ServiceID) // the service was removed while the agent was down
 			return nil
 		}
 		return err
@@ -109,13 +109,13 @@ type unusableFiles struct {
 	files map[string]bool
 }
 
-func (u *unusableFiles) set(file string, on bool) {
+func (u *unusableFiles) set(file string, unusable bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.files == nil {
 		u.files = map[string]bool{}
 	}
-	if on {
+	if unusable {
 		u.files[file] = true
 	} else {
 		delete(u.files, file)
@@ -159,13 +159,13 @@ func (r *Registry) eachFile(dir string, f func(b []byte) error) error {
 	return nil
 }
 
-// keep writes definitions that came over HTTP to the data directory.
-func (r *Registry) keep(kept ...keptFile) error {
+// saveFiles writes definitions that came over HTTP to the data directory.
+func (r *Registry) saveFiles(defs ...definitionFile) error {
 	if r.dir == "" {
 		return nil
 	}
 	var files []durable.File
-	for _, k := range kept {
+	for _, k := range defs {
 		if err := os.MkdirAll(r.file(k.dir), 0o700); err != nil {
 			return fmt.Errorf("keep the definition: %w", err)
 		}
@@ -177,26 +177,26 @@ func (r *Registry) keep(kept ...keptFile) error {
 	return nil
 }
 
-// keptFile is a definition to be written by keep.
-type keptFile struct {
+// definitionFile is a definition to be written by keep.
+type definitionFile struct {
 	dir, id string
 	b       []byte
 }
 
-// filesOf returns the files that keep a service. Each check has its own file,
+// encodeServiceFiles returns the files that keep a service. Each check has its own file,
 // because it may be changed and removed alone. The checks are written before
 // the service, which would seem healthy without them.
-func filesOf(d local.Service) (files []keptFile, err error) {
+func encodeServiceFiles(d local.Service) (files []definitionFile, err error) {
 	for _, c := range d.Checks {
 		b, err := local.EncodeCheck(c)
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, keptFile{checkFiles, c.ID, b})
+		files = append(files, definitionFile{checkFiles, c.ID, b})
 	}
 	d.Checks = nil
 	b, err := local.EncodeService(d)
-	return append(files, keptFile{serviceFiles, d.Spec.ID, b}), err
+	return append(files, definitionFile{serviceFiles, d.Spec.ID, b}), err
 }
 
 func fileName(id string) string {
@@ -204,10 +204,10 @@ func fileName(id string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// forget removes the files of definitions, if they exist. It also syncs the
+// removeFiles removes the files of definitions, if they exist. It also syncs the
 // folder, because a deregistered service must not come back after a power
 // failure.
-func (r *Registry) forget(dir string, ids ...string) {
+func (r *Registry) removeFiles(dir string, ids ...string) {
 	if r.dir == "" {
 		return
 	}
@@ -229,10 +229,10 @@ func (r *Registry) forget(dir string, ids ...string) {
 	}
 }
 
-// forgetService removes the files of a service, its checks and its maintenance
+// removeServiceFiles removes the files of a service, its checks and its maintenance
 // mode.
-func (r *Registry) forgetService(id string, checks []string) {
-	r.forget(serviceFiles, id)
-	r.forget(checkFiles, checks...)
-	r.forget(maintenanceFiles, id)
+func (r *Registry) removeServiceFiles(id string, checks []string) {
+	r.removeFiles(serviceFiles, id)
+	r.removeFiles(checkFiles, checks...)
+	r.removeFiles(maintenanceFiles, id)
 }

@@ -27,7 +27,7 @@ func (r *Registry) WatchServices() (list []*catalog.Service, changed <-chan stru
 	r.loop.Call(r.ctx, func(time.Duration) {
 		r.wakeWatchers()
 		if r.watch == nil {
-			r.watch = &serviceWatch{r.services(), r.state.Edition(), make(chan struct{})}
+			r.watch = &serviceWatch{r.services(), r.state.ServicesVersion(), make(chan struct{})}
 		}
 		list, changed = r.watch.seen, r.watch.changed
 	})
@@ -63,22 +63,22 @@ func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinitio
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
-	if err := r.mayRun(d.Checks...); err != nil {
+	if err := r.checkScriptsAllowed(d.Checks...); err != nil {
 		return err
 	}
-	d.Token = broughtToken(ctx)
+	d.Token = requestToken(ctx)
 	for i := range d.Checks {
 		d.Checks[i].Token = d.Token
 	}
-	files, err := filesOf(d)
+	files, err := encodeServiceFiles(d)
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
 	defer r.awaitCatalog(ctx, cmp.Or(def.ID, def.Name)) // after the lock is released
-	r.defining.Lock()
-	defer r.defining.Unlock()
+	r.defineMu.Lock()
+	defer r.defineMu.Unlock()
 	var removed []string
-	err = r.ask(ctx, func(now time.Duration) error {
+	err = r.runOnLoop(ctx, func(now time.Duration) error {
 		err := r.state.AddService(now, d, replaceChecks)
 		removed = r.state.RemovedChecks()
 		return err
@@ -90,23 +90,23 @@ func (r *Registry) RegisterService(ctx context.Context, def api.ServiceDefinitio
 		r.log.Warn("agent: " + w)
 	}
 	r.log.Debug("agent: registered a service", "service", cmp.Or(def.ID, def.Name))
-	r.forget(checkFiles, removed...)
-	return r.keep(files...)
+	r.removeFiles(checkFiles, removed...)
+	return r.saveFiles(files...)
 }
 
 // DeregisterService implements api.Registry.
 func (r *Registry) DeregisterService(ctx context.Context, id string) error {
 	defer r.awaitCatalog(ctx, id)
-	r.defining.Lock()
-	defer r.defining.Unlock()
+	r.defineMu.Lock()
+	defer r.defineMu.Unlock()
 	var removed []string
-	err := r.ask(ctx, func(now time.Duration) error {
+	err := r.runOnLoop(ctx, func(now time.Duration) error {
 		err := r.state.RemoveService(now, id)
 		removed = r.state.RemovedChecks()
 		return err
 	})
 	if err == nil {
-		r.forgetService(id, removed)
+		r.removeServiceFiles(id, removed)
 	}
 	return apiErr(err)
 }
@@ -117,28 +117,28 @@ func (r *Registry) RegisterCheck(ctx context.Context, def api.CheckDefinition) e
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
-	if err := r.mayRun(d); err != nil {
+	if err := r.checkScriptsAllowed(d); err != nil {
 		return err
 	}
-	d.Token = broughtToken(ctx)
+	d.Token = requestToken(ctx)
 	b, err := local.EncodeCheck(d)
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
 	defer r.awaitCatalog(ctx, d.ServiceID)
-	r.defining.Lock()
-	defer r.defining.Unlock()
-	if err := r.ask(ctx, func(now time.Duration) error { return r.state.AddCheck(now, d) }); err != nil {
+	r.defineMu.Lock()
+	defer r.defineMu.Unlock()
+	if err := r.runOnLoop(ctx, func(now time.Duration) error { return r.state.AddCheck(now, d) }); err != nil {
 		return apiErr(err)
 	}
-	return r.keep(keptFile{checkFiles, d.ID, b})
+	return r.saveFiles(definitionFile{checkFiles, d.ID, b})
 }
 
-// mayRun refuses script checks over HTTP unless the configuration allows them.
+// checkScriptsAllowed refuses script checks over HTTP unless the configuration allows them.
 // Otherwise everybody who can reach the port could run any command (Consul's
 // issues 3087 and 4711).
-func (r *Registry) mayRun(checks ...local.Check) error {
-	if slices.ContainsFunc(checks, func(c local.Check) bool { return c.Probe.Kind.Runs() }) && !r.scripts {
+func (r *Registry) checkScriptsAllowed(checks ...local.Check) error {
+	if slices.ContainsFunc(checks, func(c local.Check) bool { return c.Probe.Kind.RunsCommand() }) && !r.scripts {
 		return api.Invalidf("script checks over HTTP are disabled on this agent: start it with -enable-script-checks, or define the check in a file")
 	}
 	return nil
@@ -146,38 +146,38 @@ func (r *Registry) mayRun(checks ...local.Check) error {
 
 // DeregisterCheck implements api.Registry.
 func (r *Registry) DeregisterCheck(ctx context.Context, id string) error {
-	r.defining.Lock()
-	defer r.defining.Unlock()
+	r.defineMu.Lock()
+	defer r.defineMu.Unlock()
 	var removed []string
-	err := r.ask(ctx, func(now time.Duration) error {
+	err := r.runOnLoop(ctx, func(now time.Duration) error {
 		err := r.state.RemoveCheck(now, id)
 		removed = r.state.RemovedChecks()
 		return err
 	})
 	if err == nil {
-		r.forget(checkFiles, removed...)
+		r.removeFiles(checkFiles, removed...)
 	}
 	return apiErr(err)
 }
 
 // UpdateTTL implements api.Registry.
 func (r *Registry) UpdateTTL(ctx context.Context, id, status, output string) error {
-	return apiErr(r.ask(ctx, func(now time.Duration) error { return r.state.Report(now, id, status, output) }))
+	return apiErr(r.runOnLoop(ctx, func(now time.Duration) error { return r.state.Report(now, id, status, output) }))
 }
 
 // Maintenance implements api.Registry.
 func (r *Registry) Maintenance(ctx context.Context, service string, on bool, reason string) error {
 	check := local.MaintenanceCheck(service, reason)
-	check.Token = broughtToken(ctx)
+	check.Token = requestToken(ctx)
 	b, err := local.EncodeCheck(check)
 	if err != nil {
 		return api.Invalidf("%v", err)
 	}
 	defer r.awaitCatalog(ctx, service)
-	r.defining.Lock()
-	defer r.defining.Unlock()
-	err = r.ask(ctx, func(now time.Duration) error {
-		if err := r.state.Maintenance(now, service, on, reason); err != nil || !on {
+	r.defineMu.Lock()
+	defer r.defineMu.Unlock()
+	err = r.runOnLoop(ctx, func(now time.Duration) error {
+		if err := r.state.SetMaintenance(now, service, on, reason); err != nil || !on {
 			return err
 		}
 		return r.state.AddCheck(now, check) // for its token
@@ -187,10 +187,10 @@ func (r *Registry) Maintenance(ctx context.Context, service string, on bool, rea
 	}
 	r.log.Info("agent: maintenance mode", "on", on, "service", cmp.Or(service, "(the whole node)"), "reason", reason)
 	if !on {
-		r.forget(maintenanceFiles, service)
+		r.removeFiles(maintenanceFiles, service)
 		return nil
 	}
-	return r.keep(keptFile{maintenanceFiles, service, b})
+	return r.saveFiles(definitionFile{maintenanceFiles, service, b})
 }
 
 // services returns the services in the form that the catalog must hold.
@@ -204,13 +204,13 @@ func (r *Registry) services() (list []*catalog.Service) {
 // serviceWatch serves callers that wait until the services differ from seen.
 type serviceWatch struct {
 	seen    []*catalog.Service
-	edition uint64 // the edition of seen
+	version uint64 // the edition of seen
 	changed chan struct{}
 }
 
 // wakeWatchers wakes the callers that wait for a change, if there was one.
 func (r *Registry) wakeWatchers() {
-	if r.watch != nil && r.watch.edition != r.state.Edition() {
+	if r.watch != nil && r.watch.version != r.state.ServicesVersion() {
 		close(r.watch.changed)
 		r.watch = nil
 	}

@@ -65,19 +65,19 @@ type Registry struct {
 	tokens     *access.Tokens
 	agentToken func() access.Credential
 
-	// defining is held while a definition is changed and its file is written.
+	// defineMu is held while a definition is changed and its file is written.
 	// Without it, two changes at the same time could leave an older definition
 	// in the file than in the agent.
-	defining sync.Mutex
+	defineMu sync.Mutex
 	dir      string
 	unusable unusableFiles
 
-	reportsDue chan struct{} // wakes keepReports
+	reportsDue chan struct{} // wakes persistReports
 
-	callCtx context.Context // of calls to the servers; ends before ctx when the agent leaves
-	endCall context.CancelFunc
-	leaving bool           // make no more calls; only the loop uses it
-	calls   sync.WaitGroup // calls under way
+	callCtx     context.Context // of calls to the servers; ends before ctx when the agent leaves
+	cancelCalls context.CancelFunc
+	leaving     bool           // make no more calls; only the loop uses it
+	calls       sync.WaitGroup // calls under way
 }
 
 // CallTimeout is the time limit of one call to the servers. It is longer than
@@ -92,13 +92,13 @@ func New(ctx context.Context, c loop.Clock, o Options, services []local.Service,
 		loop: loop.New(c), ctx: ctx, servers: o.Servers, node: o.Local.Node.Node, log: o.Log, scripts: o.Scripts, dir: o.Dir,
 		tokens: o.Tokens, agentToken: o.AgentToken, reportsDue: make(chan struct{}, 1),
 	}
-	r.callCtx, r.endCall = context.WithCancel(ctx)
+	r.callCtx, r.cancelCalls = context.WithCancel(ctx)
 	o.Local.Unreadable = r.unusable.has
 	r.state = local.New(c.Now(), o.Local)
-	r.loop.Tick, r.loop.Deadline, r.loop.Settle = r.state.Tick, r.state.Deadline, r.carryOut
+	r.loop.Tick, r.loop.Deadline, r.loop.Flush = r.state.Tick, r.state.Deadline, r.applyEffects
 	r.runner = probe.New(probe.Options{
 		Scripts: o.Scripts, LocalScripts: o.LocalScripts, TLS: o.TLS, Network: o.Network, Rand: o.Rand,
-		Report: r.report, Aliased: r.aliased,
+		Report: r.report, Aliased: r.fetchAliasedNode,
 	})
 	// The order matters. Services from HTTP come first, because a check from a
 	// file may belong to one, and because a file's definition replaces one with
@@ -107,7 +107,7 @@ func New(ctx context.Context, c loop.Clock, o Options, services []local.Service,
 	if err := r.restoreServices(c.Now()); err != nil {
 		return nil, err
 	}
-	r.define(c.Now(), services, checks)
+	r.replaceFileDefinitions(c.Now(), services, checks)
 	if err := r.restoreChecks(c.Now()); err != nil {
 		return nil, err
 	}
@@ -126,10 +126,10 @@ func (r *Registry) file(elem ...string) string {
 // Run runs until ctx ends. It then writes the last reports to TTL checks to
 // disk.
 func (r *Registry) Run(ctx context.Context) {
-	var keeping sync.WaitGroup
-	keeping.Go(func() { r.keepReports(ctx) })
+	var wg sync.WaitGroup
+	wg.Go(func() { r.persistReports(ctx) })
 	r.loop.Run(ctx)
-	keeping.Wait()
+	wg.Wait()
 }
 
 // Close stops all checks.
@@ -141,7 +141,7 @@ func (r *Registry) Redefine(ctx context.Context, node catalog.Node, services []l
 	var found []error // after an error, the loop may still write it
 	err = r.loop.Call(ctx, func(now time.Duration) {
 		r.state.SetNode(node)
-		found = r.define(now, services, checks)
+		found = r.replaceFileDefinitions(now, services, checks)
 	})
 	if err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (r *Registry) SetClusterSize(n int) {
 // the others believed to be gone: its services may have been removed together
 // with its node.
 func (r *Registry) SyncSoon() {
-	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, local.AfterReturn) })
+	r.loop.TryPost(func(now time.Duration) { r.state.SyncSoon(now, local.RejoinSyncWindow) })
 }
 
 // SyncNow compares the services with the catalog. It is for a new token.
@@ -186,19 +186,19 @@ func (r *Registry) report(id, status, output string) {
 	})
 }
 
-// aliased asks a server what the catalog holds of the node that an alias check
+// fetchAliasedNode asks a server what the catalog holds of the node that an alias check
 // follows. It sees what the token of the check may see.
-func (r *Registry) aliased(ctx context.Context, c local.Check) (local.View, error) {
+func (r *Registry) fetchAliasedNode(ctx context.Context, c local.Check) (local.View, error) {
 	token := make(chan access.Credential, 1)
 	if err := r.loop.Call(ctx, func(time.Duration) { token <- r.tokenOf(c.ServiceID, c.ID) }); err != nil {
 		return local.View{}, err
 	}
 	r.servers.Await(ctx)
-	return r.servers.Registered((<-token).In(ctx), c.Probe.Node)
+	return r.servers.Registered((<-token).NewContext(ctx), c.Probe.Node)
 }
 
-// carryOut does what the core asks for.
-func (r *Registry) carryOut(now time.Duration) {
+// applyEffects does what the core asks for.
+func (r *Registry) applyEffects(now time.Duration) {
 	r.wakeWatchers()
 	r.releaseWaiters()
 	if r.state.TakeReportsDue() {
@@ -218,7 +218,7 @@ func (r *Registry) carryOut(now time.Duration) {
 	}
 	for _, c := range e.Calls {
 		if !r.leaving {
-			write := r.writer(c)
+			write := r.writeFunc(c)
 			r.calls.Go(func() { r.callServers(c, write) })
 		}
 	}
@@ -232,7 +232,7 @@ func (r *Registry) logEvent(ev local.Event) {
 	switch ev.Kind {
 	case local.Reaped:
 		r.log.Warn("agent: "+ev.Text, "service", ev.ID)
-		r.forgetService(ev.ID, r.state.RemovedChecks())
+		r.removeServiceFiles(ev.ID, r.state.RemovedChecks())
 	case local.Failing:
 		r.log.Warn("agent: "+ev.Text, "check", ev.ID)
 	case local.Recovered:
@@ -244,19 +244,19 @@ func (r *Registry) logEvent(ev local.Event) {
 	}
 }
 
-// quietTimeout is how long an agent that leaves waits for its last calls.
-const quietTimeout = time.Second
+// stopSyncTimeout is how long an agent that leaves waits for its last calls.
+const stopSyncTimeout = time.Second
 
-// Quiet ends anti-entropy. Calls under way get a moment to end.
-func (r *Registry) Quiet(ctx context.Context) {
+// StopSync ends anti-entropy. Calls under way get a moment to end.
+func (r *Registry) StopSync(ctx context.Context) {
 	r.loop.Call(ctx, func(time.Duration) { r.leaving = true })
-	ended := make(chan struct{})
-	go func() { r.calls.Wait(); close(ended) }()
+	done := make(chan struct{})
+	go func() { r.calls.Wait(); close(done) }()
 	select {
-	case <-ended:
-	case <-time.After(quietTimeout):
+	case <-done:
+	case <-time.After(stopSyncTimeout):
 	}
-	r.endCall()
+	r.cancelCalls()
 }
 
 // callServers makes one call to the servers and gives the answer to the core.
@@ -265,25 +265,25 @@ func (r *Registry) callServers(c local.Call, write func(context.Context) error) 
 	defer cancel()
 	r.servers.Await(ctx)
 	if c.Kind == local.Fetch {
-		v, err := r.servers.Registered(r.agentToken().In(ctx), r.node)
-		if acl.IsRefusal(err) { // services with tokens of their own go on, and the write of the node reports it
+		v, err := r.servers.Registered(r.agentToken().NewContext(ctx), r.node)
+		if acl.IsForbidden(err) { // services with tokens of their own go on, and the write of the node reports it
 			v, err = local.View{Partial: true}, nil
 		}
 		r.loop.Post(r.ctx, func(now time.Duration) { r.state.Fetched(now, c.ID, v, err) })
 		return
 	}
-	err, answer := write(ctx), r.state.Done
-	if acl.IsRefusal(err) {
-		answer = r.state.Refused
+	err, complete := write(ctx), r.state.Done
+	if acl.IsForbidden(err) {
+		complete = r.state.Denied
 	}
 	r.loop.Post(r.ctx, func(now time.Duration) {
-		r.waiters.slow = false
-		answer(now, c.ID, err)
+		r.waiters.timedOut = false
+		complete(now, c.ID, err)
 	})
 }
 
-// ask runs f on the loop and returns its error.
-func (r *Registry) ask(ctx context.Context, f func(now time.Duration) error) (err error) {
+// runOnLoop runs f on the loop and returns its error.
+func (r *Registry) runOnLoop(ctx context.Context, f func(now time.Duration) error) (err error) {
 	if e := r.loop.Call(ctx, func(now time.Duration) { err = f(now) }); e != nil {
 		return e
 	}

@@ -13,10 +13,10 @@ import (
 	"praetor/internal/state"
 )
 
-// broughtToken returns the token that a request has brought. The default token
+// requestToken returns the token that a request has brought. The default token
 // is not kept with a definition, so that a new default token counts for it too.
-func broughtToken(ctx context.Context) string {
-	if c := access.From(ctx); c.Origin == "" {
+func requestToken(ctx context.Context) string {
+	if c := access.FromContext(ctx); c.Origin == "" {
 		return c.Secret
 	}
 	return ""
@@ -34,66 +34,66 @@ func (r *Registry) tokenOf(serviceID, checkID string) access.Credential {
 	return r.tokens.For(access.Default)
 }
 
-// part is what one token writes of a registration.
-type part struct {
+// tokenRegistration is what one token writes of a registration.
+type tokenRegistration struct {
 	token access.Credential
 	catalog.Registration
 }
 
 // parts splits a registration by tokens. The node, a service and each check may
 // have their own. Without tokens there is one part.
-func (r *Registry) parts(reg catalog.Registration) (parts []*part) {
-	of := func(token access.Credential) *part {
-		i := slices.IndexFunc(parts, func(p *part) bool { return p.token == token })
+func (r *Registry) parts(reg catalog.Registration) (splitByToken []*tokenRegistration) {
+	partFor := func(token access.Credential) *tokenRegistration {
+		i := slices.IndexFunc(splitByToken, func(p *tokenRegistration) bool { return p.token == token })
 		if i < 0 {
-			i, parts = len(parts), append(parts, &part{token, catalog.Registration{Node: reg.Node, SkipNodeUpdate: true}})
+			i, splitByToken = len(splitByToken), append(splitByToken, &tokenRegistration{token, catalog.Registration{Node: reg.Node, SkipNodeUpdate: true}})
 		}
-		return parts[i]
+		return splitByToken[i]
 	}
 	if reg.Service != nil {
-		of(r.tokenOf(reg.Service.ID, "")).Service = reg.Service
+		partFor(r.tokenOf(reg.Service.ID, "")).Service = reg.Service
 	}
 	for _, k := range reg.Checks {
-		p := of(r.tokenOf(k.ServiceID, k.CheckID))
+		p := partFor(r.tokenOf(k.ServiceID, k.CheckID))
 		p.Checks = append(p.Checks, k)
 	}
 	if !reg.SkipNodeUpdate {
-		if node := r.agentToken(); len(parts) == 0 || node != parts[0].token || node.Secret != "" {
-			parts = slices.Insert(parts, 0, &part{node, catalog.Registration{Node: reg.Node}})
+		if node := r.agentToken(); len(splitByToken) == 0 || node != splitByToken[0].token || node.Secret != "" {
+			splitByToken = slices.Insert(splitByToken, 0, &tokenRegistration{node, catalog.Registration{Node: reg.Node}})
 		}
-		parts[0].SkipNodeUpdate = false
+		splitByToken[0].SkipNodeUpdate = false
 	}
-	return parts
+	return splitByToken
 }
 
-// writer returns the function that makes a call's writes. Only the loop may call writer.
-func (r *Registry) writer(c local.Call) func(context.Context) error {
+// writeFunc returns the function that makes a call's writes. Only the loop may call writer.
+func (r *Registry) writeFunc(c local.Call) func(context.Context) error {
 	write := func(ctx context.Context, token access.Credential, cmd []byte) error {
-		return ResultError(r.servers.Write(token.In(ctx), cmd))
+		return ResultError(r.servers.Write(token.NewContext(ctx), cmd))
 	}
 	if d := c.Deregistration; c.Kind == local.Deregister {
-		own := r.tokenOf(d.ServiceID, d.CheckID)
+		ownToken := r.tokenOf(d.ServiceID, d.CheckID)
 		return func(ctx context.Context) error {
 			// The agent's token comes first: that of the service is often deleted with it.
 			err := write(ctx, r.agentToken(), state.DeregisterCommand(d))
-			if acl.IsRefusal(err) && write(ctx, own, state.DeregisterCommand(d)) == nil {
+			if acl.IsForbidden(err) && write(ctx, ownToken, state.DeregisterCommand(d)) == nil {
 				return nil
 			}
 			return err
 		}
 	}
 	parts := r.parts(c.Registration)
-	return func(ctx context.Context) (refused error) {
+	return func(ctx context.Context) (denied error) {
 		for _, p := range parts {
 			switch err := write(ctx, p.token, state.RegisterCommand(p.Registration)); {
-			case acl.IsRefusal(err) && p.Service != nil:
+			case acl.IsForbidden(err) && p.Service != nil:
 				return fmt.Errorf("service %s: %w", p.Service.ID, err) // its checks cannot be without it
-			case acl.IsRefusal(err):
-				refused = errors.Join(refused, err)
+			case acl.IsForbidden(err):
+				denied = errors.Join(denied, err)
 			case err != nil:
 				return err
 			}
 		}
-		return refused
+		return denied
 	}
 }

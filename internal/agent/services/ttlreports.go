@@ -16,13 +16,13 @@ import (
 // checks.
 const fileReports = "reports.json"
 
-// reportsEvery is how often the file is written while the agent runs. A crash
+// reportsInterval is how often the file is written while the agent runs. A crash
 // loses the reports since then, so each check gets that much more time after
 // it.
-const reportsEvery = 10 * time.Second
+const reportsInterval = 10 * time.Second
 
-// keptReports is the content of the file.
-type keptReports struct {
+// savedReports is the content of the file.
+type savedReports struct {
 	At     time.Time
 	Whole  bool // no report is missing, because the agent stopped in good order
 	Checks []local.Report
@@ -39,37 +39,37 @@ func (r *Registry) restoreReports(now time.Duration) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	var kept keptReports
+	var saved savedReports
 	if err == nil {
-		err = json.Unmarshal(b, &kept)
+		err = json.Unmarshal(b, &saved)
 	}
 	if err != nil {
 		r.log.Warn("agent: the last reports to TTL checks cannot be read; the checks begin anew", "file", path, "error", err)
 		return
 	}
-	away := max(0, time.Since(kept.At)) // the clock may have been set back
-	for i, c := range kept.Checks {
-		kept.Checks[i].Left -= away
-		if !kept.Whole && !c.Initial { // a first report would have been written at once
-			kept.Checks[i].Left += reportsEvery
+	downtime := max(0, time.Since(saved.At)) // the clock may have been set back
+	for i, c := range saved.Checks {
+		saved.Checks[i].Left -= downtime
+		if !saved.Whole && !c.Initial { // a first report would have been written at once
+			saved.Checks[i].Left += reportsInterval
 		}
 	}
-	r.state.RestoreReports(now, kept.Checks)
+	r.state.RestoreReports(now, saved.Checks)
 }
 
-// keepReports writes the file at intervals, whenever the core says that it is
+// persistReports writes the file at intervals, whenever the core says that it is
 // due, and once more when the agent has stopped.
-func (r *Registry) keepReports(ctx context.Context) {
+func (r *Registry) persistReports(ctx context.Context) {
 	if r.dir == "" {
 		return
 	}
-	every := time.NewTicker(reportsEvery)
-	defer every.Stop()
+	ticker := time.NewTicker(reportsInterval)
+	defer ticker.Stop()
 	for written := 0; ; {
-		var k keptReports
+		var k savedReports
 		if err := r.loop.Call(ctx, func(now time.Duration) { k.Checks = r.state.Reports(now) }); err != nil {
 			<-r.loop.Done // from now on, nobody else uses the state
-			k = keptReports{Whole: true, Checks: r.state.Reports(r.loop.Now())}
+			k = savedReports{Whole: true, Checks: r.state.Reports(r.loop.Now())}
 		}
 		if len(k.Checks) > 0 || written > 0 {
 			k.At, written = time.Now(), len(k.Checks)
@@ -79,14 +79,14 @@ func (r *Registry) keepReports(ctx context.Context) {
 			return
 		}
 		select {
-		case <-every.C:
+		case <-ticker.C:
 		case <-r.reportsDue:
 		case <-r.loop.Done:
 		}
 	}
 }
 
-func (r *Registry) writeReports(k keptReports) {
+func (r *Registry) writeReports(k savedReports) {
 	b, err := json.Marshal(k)
 	if err == nil {
 		err = durable.Replace(r.file(fileReports), b)

@@ -15,13 +15,13 @@ const maxUserEvents = 256
 
 // EventLog keeps the newest user events that were meant for this agent.
 type EventLog struct {
-	mu   sync.Mutex
-	list []api.UserEvent // oldest first
-	more chan struct{}   // closed when the next event arrives
+	mu    sync.Mutex
+	list  []api.UserEvent // oldest first
+	added chan struct{}   // closed when the next event arrives
 }
 
 // NewEventLog returns an empty EventLog.
-func NewEventLog() *EventLog { return &EventLog{more: make(chan struct{})} }
+func NewEventLog() *EventLog { return &EventLog{added: make(chan struct{})} }
 
 // Add adds an event and wakes those who wait for one.
 func (l *EventLog) Add(e api.UserEvent) {
@@ -31,8 +31,8 @@ func (l *EventLog) Add(e api.UserEvent) {
 		l.list = slices.Delete(l.list, 0, 1)
 	}
 	l.list = append(l.list, e)
-	close(l.more)
-	l.more = make(chan struct{})
+	close(l.added)
+	l.added = make(chan struct{})
 }
 
 // Newest returns the events that are kept, and a channel that is closed when
@@ -40,7 +40,7 @@ func (l *EventLog) Add(e api.UserEvent) {
 func (l *EventLog) Newest() ([]api.UserEvent, <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.list), l.more
+	return slices.Clone(l.list), l.added
 }
 
 // UserEvent converts an event of the gossip pool into one of the API.

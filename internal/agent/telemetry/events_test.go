@@ -38,7 +38,7 @@ func TestEventFilters(t *testing.T) {
 // An agent keeps the newest 256 events, and wakes clients that wait for one.
 func TestEventLogKeepsTheNewest(t *testing.T) {
 	l := NewEventLog()
-	_, more := l.Newest()
+	_, added := l.Newest()
 	for i := range 300 {
 		l.Add(api.UserEvent{Name: fmt.Sprint(i)})
 	}
@@ -47,7 +47,7 @@ func TestEventLogKeepsTheNewest(t *testing.T) {
 		t.Errorf("%d events, from %s to %s", len(list), list[0].Name, list[len(list)-1].Name)
 	}
 	select {
-	case <-more:
+	case <-added:
 	default:
 		t.Error("nobody was woken")
 	}

@@ -29,7 +29,7 @@ type proc struct {
 	errs []string
 }
 
-func (p *proc) text(name string) string {
+func (p *proc) readString(name string) string {
 	b, err := p.read(name)
 	if err != nil {
 		p.errs = append(p.errs, err.Error())
@@ -37,8 +37,8 @@ func (p *proc) text(name string) string {
 	return strings.TrimSpace(string(b))
 }
 
-// pairs calls f with the key and the value of each line that has a separator.
-func pairs(text, separator string, f func(key, value string)) {
+// forEachPair calls f with the key and the value of each line that has a separator.
+func forEachPair(text, separator string, f func(key, value string)) {
 	for line := range strings.Lines(text) {
 		if key, value, ok := strings.Cut(line, separator); ok {
 			f(strings.TrimSpace(key), strings.TrimSpace(value))
@@ -55,7 +55,7 @@ func (p *proc) memory() (m api.HostMemory) {
 		"Buffers": &m.Buffers, "Cached": &m.Cached, "Dirty": &m.Dirty, "Shmem": &m.Shared, "Slab": &m.Slab,
 		"PageTables": &m.PageTables, "SwapTotal": &m.SwapTotal, "SwapFree": &m.SwapFree, "Mapped": &m.Mapped,
 	}
-	pairs(p.text("/proc/meminfo"), ":", func(key, value string) {
+	forEachPair(p.readString("/proc/meminfo"), ":", func(key, value string) {
 		if f := fields[key]; f != nil {
 			n, _ := strconv.ParseUint(strings.TrimSuffix(value, " kB"), 10, 64)
 			*f = n * 1024
@@ -73,7 +73,7 @@ func (p *proc) memory() (m api.HostMemory) {
 //	model name	: AMD EPYC
 func (p *proc) cpus() []api.HostCPU {
 	cpus := []api.HostCPU{}
-	pairs(p.text("/proc/cpuinfo"), ":", func(key, value string) {
+	forEachPair(p.readString("/proc/cpuinfo"), ":", func(key, value string) {
 		if key == "processor" {
 			cpus = append(cpus, api.HostCPU{Flags: []string{}, Cores: 1})
 		}
@@ -121,20 +121,20 @@ func (p *proc) info() api.HostInfo {
 	if i.Hostname, err = os.Hostname(); err != nil {
 		p.errs = append(p.errs, err.Error())
 	}
-	i.KernelVersion = p.text("/proc/sys/kernel/osrelease")
-	uptime, _, _ := strings.Cut(p.text("/proc/uptime"), ".")
+	i.KernelVersion = p.readString("/proc/sys/kernel/osrelease")
+	uptime, _, _ := strings.Cut(p.readString("/proc/uptime"), ".")
 	i.Uptime, _ = strconv.ParseUint(uptime, 10, 64)
-	pairs(p.text("/proc/stat"), " ", func(key, value string) {
+	forEachPair(p.readString("/proc/stat"), " ", func(key, value string) {
 		if key == "btime" {
 			i.BootTime, _ = strconv.ParseUint(value, 10, 64)
 		}
 	})
 	// The fourth field has the numbers of running and of all processes: 2/95.
-	if load := strings.Fields(p.text("/proc/loadavg")); len(load) > 3 {
+	if load := strings.Fields(p.readString("/proc/loadavg")); len(load) > 3 {
 		_, all, _ := strings.Cut(load[3], "/")
 		i.Procs, _ = strconv.ParseUint(all, 10, 64)
 	}
-	pairs(p.text("/etc/os-release"), "=", func(key, value string) {
+	forEachPair(p.readString("/etc/os-release"), "=", func(key, value string) {
 		value = strings.Trim(value, `"`)
 		switch key {
 		case "ID":

@@ -8,7 +8,7 @@ import (
 
 // The files were copied from a real machine. A missing file is reported and
 // does no harm.
-func TestTheHostIsReadFromItsFiles(t *testing.T) {
+func TestHostParsesSystemFiles(t *testing.T) {
 	files := map[string]string{
 		"/proc/meminfo":              "MemTotal:        8000 kB\nMemFree:         1000 kB\nMemAvailable:    6000 kB\nBuffers:             3 kB\nHugePages_Total:       0\n",
 		"/proc/cpuinfo":              "processor\t: 0\nvendor_id\t: AuthenticAMD\ncpu family\t: 25\nmodel\t\t: 1\nmodel name\t: AMD EPYC\nstepping\t: 1\ncpu MHz\t\t: 2445.4\ncache size\t: 512 KB\nflags\t\t: fpu vme\n\nprocessor\t: 1\nvendor_id\t: AuthenticAMD\n",

@@ -28,8 +28,8 @@ type listener struct {
 }
 
 const (
-	logQueue     = 512 // lines that may wait for one listener
-	logListeners = 32  // listeners at the same time
+	logQueueSize    = 512 // lines that may wait for one listener
+	maxLogListeners = 32  // listeners at the same time
 )
 
 // Wrap returns a handler that passes each record to base and to all listeners,
@@ -50,7 +50,7 @@ func (t *LogStream) All() []*listener {
 func (t *LogStream) add(l *listener) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if len(t.All()) >= logListeners {
+	if len(t.All()) >= maxLogListeners {
 		return false
 	}
 	ls := append(slices.Clone(t.All()), l)
@@ -126,9 +126,9 @@ func (l *listener) queue(line []byte) {
 // Listen calls write with each line of the log, until ctx ends or write fails.
 // Its first call has no line: it says that listening has begun.
 func (t *LogStream) Listen(ctx context.Context, level slog.Level, asJSON bool, write func([]byte) error) {
-	l := &listener{level: level, asJSON: asJSON, lines: make(chan []byte, logQueue)}
+	l := &listener{level: level, asJSON: asJSON, lines: make(chan []byte, logQueueSize)}
 	if !t.add(l) {
-		_ = write(l.note("agent: too many listen to this log already", "bound", logListeners))
+		_ = write(l.formatNotice("agent: too many listen to this log already", "bound", maxLogListeners))
 		return
 	}
 	defer t.remove(l)
@@ -148,15 +148,15 @@ func (t *LogStream) Listen(ctx context.Context, level slog.Level, asJSON bool, w
 		// already, and before all that are queued from now on.
 		if n := l.dropped.Load(); n > 0 && len(l.lines) == 0 {
 			l.dropped.Add(^(n - 1)) // subtracts n
-			if write(l.note("agent: lines were left out here, because they came faster than they were read", "lines", n)) != nil {
+			if write(l.formatNotice("agent: lines were left out here, because they came faster than they were read", "lines", n)) != nil {
 				return
 			}
 		}
 	}
 }
 
-// note returns a line for this listener only.
-func (l *listener) note(msg string, args ...any) []byte {
+// formatNotice returns a line for this listener only.
+func (l *listener) formatNotice(msg string, args ...any) []byte {
 	var b bytes.Buffer
 	var h slog.Handler = slog.NewTextHandler(&b, nil)
 	if l.asJSON {

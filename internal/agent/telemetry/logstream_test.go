@@ -12,31 +12,31 @@ import (
 	"time"
 )
 
-// tapLog returns a log with a LogStream, and the buffer that the log writes to.
-func tapLog() (*LogStream, *slog.Logger, *bytes.Buffer) {
-	var own bytes.Buffer
+// newStreamedLog returns a log with a LogStream, and the buffer that the log writes to.
+func newStreamedLog() (*LogStream, *slog.Logger, *bytes.Buffer) {
+	var buf bytes.Buffer
 	stream := new(LogStream)
-	base := slog.NewTextHandler(&own, &slog.HandlerOptions{Level: slog.LevelInfo})
-	return stream, slog.New(stream.Wrap(base)), &own
+	base := slog.NewTextHandler(&buf, &slog.HandlerOptions{Level: slog.LevelInfo})
+	return stream, slog.New(stream.Wrap(base)), &buf
 }
 
 // Each listener must get the levels that it asked for, with the log's
 // attributes, whatever the log itself writes. It must get nothing from before
 // or after it listened.
-func TestListenersHearTheirLevels(t *testing.T) {
+func TestListenersReceiveRequestedLevels(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stream, log, own := tapLog()
+		stream, log, base := newStreamedLog()
 		log.Warn("before")
 		if log.Enabled(t.Context(), slog.LevelDebug) {
 			t.Error("debug lines are made though nobody wants them")
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var all, severe strings.Builder
-		hear := func(b *strings.Builder) func([]byte) error {
+		writeTo := func(b *strings.Builder) func([]byte) error {
 			return func(line []byte) error { b.Write(line); return nil }
 		}
-		go stream.Listen(ctx, slog.LevelDebug, false, hear(&all))
-		go stream.Listen(ctx, slog.LevelError, true, hear(&severe))
+		go stream.Listen(ctx, slog.LevelDebug, false, writeTo(&all))
+		go stream.Listen(ctx, slog.LevelError, true, writeTo(&severe))
 		synctest.Wait()
 		wan := log.With("pool", "wan").WithGroup("raft")
 		wan.Debug("fine", "term", 3)
@@ -53,7 +53,7 @@ func TestListenersHearTheirLevels(t *testing.T) {
 		if got := severe.String(); !strings.Contains(got, `"@message":"bad","pool":"wan","raft":{"term":4}}`) || strings.Contains(got, "fine") {
 			t.Errorf("as JSON: %s", got)
 		}
-		if got := own.String(); strings.Contains(got, "fine") || strings.Count(got, "\n") != 3 {
+		if got := base.String(); strings.Contains(got, "fine") || strings.Count(got, "\n") != 3 {
 			t.Errorf("the log itself has %s", got)
 		}
 		for _, b := range []*strings.Builder{&all, &severe} {
@@ -69,9 +69,9 @@ func TestListenersHearTheirLevels(t *testing.T) {
 
 // The log must not wait for a slow listener. It drops lines, counts them, and
 // says so at the place where they are missing.
-func TestASlowListenerNeverSlowsTheLog(t *testing.T) {
+func TestSlowListenerDoesNotBlockLogging(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stream, log, _ := tapLog()
+		stream, log, _ := newStreamedLog()
 		ctx, cancel := context.WithCancel(t.Context())
 		var got []string
 		release := make(chan struct{})
@@ -93,7 +93,7 @@ func TestASlowListenerNeverSlowsTheLog(t *testing.T) {
 		synctest.Wait()
 		cancel()
 		// One line was being written while the queue filled.
-		const kept = logQueue + 1
+		const kept = logQueueSize + 1
 		if len(got) != kept+2 {
 			t.Fatalf("%d lines, want %d, a word on the others, and one behind", len(got), kept)
 		}
@@ -107,8 +107,8 @@ func TestASlowListenerNeverSlowsTheLog(t *testing.T) {
 }
 
 // Once a client has received the header of the answer, it must not miss a line.
-func TestAListenerIsToldWhenItListens(t *testing.T) {
-	stream, log, _ := tapLog()
+func TestListenSignalsStartBeforeFirstLine(t *testing.T) {
+	stream, log, _ := newStreamedLog()
 	var got []string
 	stop := errors.New("enough")
 	stream.Listen(t.Context(), slog.LevelInfo, false, func(line []byte) error {
@@ -125,7 +125,7 @@ func TestAListenerIsToldWhenItListens(t *testing.T) {
 
 // A log in JSON has Consul's keys and levels. It must not change the attributes
 // of its callers.
-func TestTheLogInJSONHasConsulsKeys(t *testing.T) {
+func TestJSONLogUsesConsulKeys(t *testing.T) {
 	var b strings.Builder
 	h := NewLogJSON(&b, slog.LevelDebug-4)
 	at := time.Date(2030, 1, 2, 13, 0, 0, 5000, time.UTC)
@@ -148,15 +148,15 @@ func TestTheLogInJSONHasConsulsKeys(t *testing.T) {
 
 // A client that has gone is removed at the next line. The number of listeners
 // is limited.
-func TestListenersComeAndGo(t *testing.T) {
+func TestListenersAreRemovedAndLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		stream, log, _ := tapLog()
-		gone := errors.New("gone")
+		stream, log, _ := newStreamedLog()
+		errGone := errors.New("gone")
 		go stream.Listen(t.Context(), slog.LevelInfo, false, func(line []byte) error {
 			if line == nil {
 				return nil
 			}
-			return gone
+			return errGone
 		})
 		synctest.Wait()
 		log.Info("is anybody there?")
@@ -165,18 +165,18 @@ func TestListenersComeAndGo(t *testing.T) {
 			t.Errorf("%d listeners are left", n)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
-		refused := 0
-		for range logListeners + 3 {
+		rejected := 0
+		for range maxLogListeners + 3 {
 			go stream.Listen(ctx, slog.LevelInfo, false, func(line []byte) error {
 				if strings.Contains(string(line), "too many") {
-					refused++
+					rejected++
 				}
 				return nil
 			})
 			synctest.Wait()
 		}
-		if refused != 3 || len(stream.All()) != logListeners {
-			t.Errorf("%d refused, %d listen; want 3 and %d", refused, len(stream.All()), logListeners)
+		if rejected != 3 || len(stream.All()) != maxLogListeners {
+			t.Errorf("%d refused, %d listen; want 3 and %d", rejected, len(stream.All()), maxLogListeners)
 		}
 		cancel()
 		synctest.Wait()

@@ -26,20 +26,20 @@ var (
 	numbers    = regexp.MustCompile(` [0-9]+( |$)`) // numbers that are whole words, so that digits in names stay
 )
 
-// Tell writes one line. Gossip steps are logged at debug level, because the
+// Log writes one line. Gossip steps are logged at debug level, because the
 // pool logs their outcome. So are repetitions, such as the pre-votes of a
 // server that is cut off.
-func (s *RaftLog) Tell(e server.TraceEvent) {
+func (s *RaftLog) Log(e server.TraceEvent) {
 	level := slog.LevelInfo
-	shape := numbers.ReplaceAllString(e.What, " ")
+	pattern := numbers.ReplaceAllString(e.What, " ")
 	if e.Gossip != nil {
 		level = slog.LevelDebug
 	} else if e.Warn {
 		level = slog.LevelWarn
-	} else if shape == s.last {
+	} else if pattern == s.last {
 		level = slog.LevelDebug
 	} else {
-		s.last = shape
+		s.last = pattern
 	}
 	var attrs []slog.Attr
 	if e.Term > 0 {

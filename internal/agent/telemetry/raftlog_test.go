@@ -25,22 +25,22 @@ func TestRaftLogNamesNodesAndHidesRepetitions(t *testing.T) {
 		"catalog: web2 becomes critical",
 		"catalog: web2 becomes critical",
 	} {
-		s.Tell(server.TraceEvent{What: what})
-		s.Tell(server.TraceEvent{What: "swim: n2 is suspected", Gossip: &swim.TraceEvent{}})
+		s.Log(server.TraceEvent{What: what})
+		s.Log(server.TraceEvent{What: "swim: n2 is suspected", Gossip: &swim.TraceEvent{}})
 	}
-	s.Tell(server.TraceEvent{What: "raft: becomes leader", Term: 7})
+	s.Log(server.TraceEvent{What: "raft: becomes leader", Term: 7})
 	if line := "msg=\"raft: becomes leader\" term=7\n"; !strings.HasSuffix(out.String(), line) {
 		t.Errorf("of a leader is told %q, want at the end %q", out.String(), line)
 	}
 	out.Truncate(strings.LastIndex(out.String(), "time="))
-	var told []string
+	var logged []string
 	for line := range strings.Lines(out.String()) {
 		_, msg, _ := strings.Cut(line, "msg=")
-		told = append(told, strings.Trim(msg, "\"\n"))
+		logged = append(logged, strings.Trim(msg, "\"\n"))
 	}
 	want := "raft: votes for n1|raft: asks for pre-votes for term 2|raft: follows n1|raft: asks for pre-votes for term 5|" +
 		"catalog: web1 becomes critical|catalog: web2 becomes critical"
-	if got := strings.Join(told, "|"); got != want {
+	if got := strings.Join(logged, "|"); got != want {
 		t.Errorf("told %s\nwant %s", got, want)
 	}
 }

@@ -13,13 +13,13 @@ import (
 
 // ServerMetrics measures how a server writes its log.
 type ServerMetrics struct {
-	commits metric.Distribution // how long writes took while this server led
-	writes  writeTimes
-	Logged  metric.Distribution // how long one append to the log on disk took, with its fsync
-	Entries atomic.Uint64       // the number of entries written to the log on disk
+	commits    metric.Distribution // how long writes took while this server led
+	writes     writeTimes
+	AppendTime metric.Distribution // how long one append to the log on disk took, with its fsync
+	Entries    atomic.Uint64       // the number of entries written to the log on disk
 
-	roles   [raft.Leader + 1]atomic.Uint64 // how often this server took each role
-	leaders atomic.Uint64                  // how often the leader changed
+	roles         [raft.Leader + 1]atomic.Uint64 // how often this server took each role
+	leaderChanges atomic.Uint64                  // how often the leader changed
 
 	last *server.Status // only the loop uses it
 }
@@ -28,7 +28,7 @@ type ServerMetrics struct {
 // those that state.CommandName returns.
 type writeTimes struct{ kvs, catalog, txn, operator, other metric.Distribution }
 
-func (t *writeTimes) of(name string) *metric.Distribution {
+func (t *writeTimes) forCommand(name string) *metric.Distribution {
 	switch name {
 	case "kvs":
 		return &t.kvs
@@ -42,45 +42,45 @@ func (t *writeTimes) of(name string) *metric.Distribution {
 	return &t.other
 }
 
-// Wrote records a write that has been answered.
-func (m *ServerMetrics) Wrote(cmd []byte, begun time.Time, leading bool) {
-	took := time.Since(begun)
-	m.writes.of(state.CommandName(cmd)).Add(took)
-	if leading {
-		m.commits.Add(took)
+// RecordWrite records a write that has been answered.
+func (m *ServerMetrics) RecordWrite(cmd []byte, start time.Time, isLeader bool) {
+	elapsed := time.Since(start)
+	m.writes.forCommand(state.CommandName(cmd)).Add(elapsed)
+	if isLeader {
+		m.commits.Add(elapsed)
 	}
 }
 
-// Note counts what has changed since the last status. A status never changes;
+// RecordStatus counts what has changed since the last status. A status never changes;
 // each change makes a new one.
-func (m *ServerMetrics) Note(now *server.Status) {
+func (m *ServerMetrics) RecordStatus(status *server.Status) {
 	old := m.last
-	if now == old {
+	if status == old {
 		return
 	}
-	m.last = now
-	if old == nil || old.Role != now.Role {
-		m.roles[now.Role].Add(1)
+	m.last = status
+	if old == nil || old.Role != status.Role {
+		m.roles[status.Role].Add(1)
 	}
-	if now.Leader != "" && (old == nil || old.Leader != now.Leader) {
-		m.leaders.Add(1)
+	if status.Leader != "" && (old == nil || old.Leader != status.Leader) {
+		m.leaderChanges.Add(1)
 	}
 }
 
 // Report adds the measurements to a report. They have Consul's names where
 // Consul has them.
-func (m *ServerMetrics) Report(to *api.Metrics) {
-	count := func(name string, n uint64) { to.Counters = append(to.Counters, api.Count(name, n, nil)) }
-	times := func(name string, d *metric.Distribution) { to.Samples = append(to.Samples, api.Times(name, d, nil)) }
+func (m *ServerMetrics) Report(dst *api.Metrics) {
+	count := func(name string, n uint64) { dst.Counters = append(dst.Counters, api.Count(name, n, nil)) }
+	times := func(name string, d *metric.Distribution) { dst.Samples = append(dst.Samples, api.Times(name, d, nil)) }
 	commits := m.commits.Summary()
 	count("consul.raft.apply", commits.Count)
 	count("consul.raft.state.leader", m.roles[raft.Leader].Load())
 	count("consul.raft.state.candidate", m.roles[raft.Candidate].Load())
 	count("consul.raft.state.follower", m.roles[raft.Follower].Load())
-	count("consul.raft.leader.changes", m.leaders.Load())
+	count("consul.raft.leader.changes", m.leaderChanges.Load())
 	count("consul.raft.wal.entries_written", m.Entries.Load())
 	times("consul.raft.commitTime", &m.commits)
-	times("consul.raft.wal.append", &m.Logged)
+	times("consul.raft.wal.append", &m.AppendTime)
 	times("consul.kvs.apply", &m.writes.kvs)
 	times("consul.catalog.apply", &m.writes.catalog)
 	times("consul.txn.apply", &m.writes.txn)

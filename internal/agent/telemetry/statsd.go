@@ -33,24 +33,24 @@ func (s *Statsd) Lines(m api.Metrics) []string {
 		name, tags := s.name(g.Name, s.Host, g.Labels)
 		out = append(out, fmt.Sprintf("%s:%g|g%s", name, g.Value, tags))
 	}
-	now := map[string]api.Sample{}
-	added := func(x api.Sample, line func(name string, n uint64, sum float64) string) {
+	current := map[string]api.Sample{}
+	addDelta := func(x api.Sample, line func(name string, n uint64, sum float64) string) {
 		name, tags := s.name(x.Name, "", x.Labels)
-		now[name+tags] = x
+		current[name+tags] = x
 		old := s.last[name+tags]
 		if n := x.Count - old.Count; n > 0 {
 			out = append(out, line(name, n, x.Sum-old.Sum)+tags)
 		}
 	}
 	for _, c := range m.Counters {
-		added(c, func(name string, n uint64, _ float64) string { return fmt.Sprintf("%s:%d|c", name, n) })
+		addDelta(c, func(name string, n uint64, _ float64) string { return fmt.Sprintf("%s:%d|c", name, n) })
 	}
 	for _, t := range m.Samples {
-		added(t, func(name string, n uint64, sum float64) string {
+		addDelta(t, func(name string, n uint64, sum float64) string {
 			return fmt.Sprintf("%s:%g|ms|@%g", name, sum/float64(n), 1/float64(n))
 		})
 	}
-	s.last = now
+	s.last = current
 	return out
 }
 

@@ -7,18 +7,18 @@ import (
 	"praetor/api"
 )
 
-func TestStatsdGetsWhatWasAdded(t *testing.T) {
+func TestStatsdSendsDeltas(t *testing.T) {
 	report := func(n uint64, sum float64) api.Metrics {
-		at := map[string]string{"path": "a:b", "method": "GET"}
+		labels := map[string]string{"path": "a:b", "method": "GET"}
 		return api.Metrics{
 			Gauges:   []api.Gauge{{Name: "consul.members", Value: 3}},
-			Counters: []api.Sample{{Name: "consul.http.requests", Count: n, Labels: at}},
+			Counters: []api.Sample{{Name: "consul.http.requests", Count: n, Labels: labels}},
 			Samples:  []api.Sample{{Name: "consul.kvs.apply", Count: n, Sum: sum}},
 		}
 	}
 	for _, test := range []struct {
-		to   Statsd
-		want string
+		statsd Statsd
+		want   string
 	}{
 		{Statsd{Prefix: "x", Host: "web1"},
 			"x.web1.members:3|g x.http.requests.GET.a_b:2|c x.kvs.apply:5|ms|@0.5 / x.web1.members:3|g / x.web1.members:3|g x.http.requests.GET.a_b:4|c x.kvs.apply:1|ms|@0.25"},
@@ -27,7 +27,7 @@ func TestStatsdGetsWhatWasAdded(t *testing.T) {
 	} {
 		var got []string
 		for _, m := range []api.Metrics{report(2, 10), report(2, 10), report(6, 14)} {
-			got = append(got, strings.Join(test.to.Lines(m), " "))
+			got = append(got, strings.Join(test.statsd.Lines(m), " "))
 		}
 		if got := strings.Join(got, " / "); got != test.want {
 			t.Errorf("got  %s\nwant %s", got, test.want)

@@ -17,7 +17,7 @@ func bufferBody(req *http.Request) (*http.Request, error) {
 	}
 	b := make([]byte, req.ContentLength)
 	if _, err := io.ReadFull(req.Body, b); err != nil {
-		return nil, brokenBody{err}
+		return nil, bodyReadError{err}
 	}
 	req = req.Clone(req.Context())
 	req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(b)), nil }
@@ -39,29 +39,29 @@ func attemptBody(req *http.Request) io.ReadCloser {
 	if req.Body == nil || req.Body == http.NoBody {
 		return req.Body
 	}
-	return &keptBody{Reader: req.Body}
+	return &reusableBody{Reader: req.Body}
 }
 
-// keptBody is a request's body that survives a failed attempt. http.Transport
+// reusableBody is a request's body that survives a failed attempt. http.Transport
 // closes a body even if it could not connect, so Close does nothing here. The
 // HTTP server that received the request closes the real body in the end.
-type keptBody struct {
+type reusableBody struct {
 	io.Reader
-	mu     slowlock.Mutex // held during a read
-	broken *brokenBody
+	mu      slowlock.Mutex // held during a read
+	readErr *bodyReadError
 }
 
 // Close implements io.Closer.
-func (*keptBody) Close() error { return nil }
+func (*reusableBody) Close() error { return nil }
 
 // Read implements io.Reader.
-func (k *keptBody) Read(p []byte) (int, error) {
+func (k *reusableBody) Read(p []byte) (int, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	n, err := k.Reader.Read(p)
 	if err != nil && err != io.EOF {
-		k.broken = &brokenBody{err}
-		err = brokenBody{err}
+		k.readErr = &bodyReadError{err}
+		err = bodyReadError{err}
 	}
 	return n, err
 }
@@ -71,26 +71,26 @@ func (k *keptBody) Read(p []byte) (int, error) {
 // the stream has ended. If gone is set, the client's connection is broken. The
 // request's context then ends shortly before the read fails, so bodyError
 // waits for the read.
-func bodyError(body io.ReadCloser, gone bool, err error) error {
-	k, ok := body.(*keptBody)
+func bodyError(body io.ReadCloser, clientGone bool, err error) error {
+	k, ok := body.(*reusableBody)
 	switch {
 	case !ok:
 		return err
-	case gone:
+	case clientGone:
 		k.mu.Lock()
 	case !k.mu.TryLock(): // the body is still being read
 		return err
 	}
 	defer k.mu.Unlock()
-	if k.broken != nil {
-		return *k.broken
+	if k.readErr != nil {
+		return *k.readErr
 	}
 	return err
 }
 
-// brokenBody is the error of a request whose body cannot be read. The cause is
+// bodyReadError is the error of a request whose body cannot be read. The cause is
 // the client, not the server that the request was sent to.
-type brokenBody struct{ error }
+type bodyReadError struct{ error }
 
 // Unwrap returns the error of the read.
-func (b brokenBody) Unwrap() error { return b.error }
+func (b bodyReadError) Unwrap() error { return b.error }

@@ -17,18 +17,18 @@ import (
 
 // If a body cannot be read, the client is at fault. The server that was asked
 // must keep its place in the list.
-func TestABrokenBodyDoesNotDemoteTheServer(t *testing.T) {
+func TestUnreadableBodyDoesNotDemoteServer(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.ReadAll(r.Body)
 	}))
 	defer s.Close()
-	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
+	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
 	tr := &http.Transport{} // HTTP/1.1, as the server above speaks it
 	defer tr.CloseIdleConnections()
 	r.transport = tr
-	at := netip.MustParseAddrPort(s.Listener.Addr().String())
+	addr := netip.MustParseAddrPort(s.Listener.Addr().String())
 	member := func(host string) swim.Member {
-		return swim.Member{State: swim.Alive, Addr: netip.AddrPortFrom(netip.MustParseAddr(host), 1), Tags: roster.ServerTags("dc1", "1", int(at.Port()))}
+		return swim.Member{State: swim.Alive, Addr: netip.AddrPortFrom(netip.MustParseAddr(host), 1), Tags: roster.ServerTags("dc1", "1", int(addr.Port()))}
 	}
 	r.update([]swim.Member{member("127.0.0.1")}, "client") // first, and so asked first
 	r.update([]swim.Member{member("127.0.0.1"), member("127.0.0.2")}, "client")

@@ -25,7 +25,7 @@ import (
 type Datacenters struct {
 	*sender
 	hold    time.Duration // how long a request waits for a server that has a leader
-	own     string
+	localDC string
 	traffic traffic
 
 	// Self returns the identity of this server's cluster. Set it before the first use.
@@ -38,10 +38,10 @@ type Datacenters struct {
 
 // NewDatacenters returns the datacenters as a server sees them that knows only its
 // own. id is the server's.
-func NewDatacenters(ctx context.Context, d Dialer, own, id string, hold time.Duration, log *slog.Logger) *Datacenters {
+func NewDatacenters(ctx context.Context, d Dialer, localDC, id string, hold time.Duration, log *slog.Logger) *Datacenters {
 	return &Datacenters{
-		sender: newSender(ctx, d, log), hold: hold, own: own, Self: func() roster.Identity { return roster.Identity{} },
-		directory: wan.New(own, id), changed: make(chan struct{}),
+		sender: newSender(ctx, d, log), hold: hold, localDC: localDC, Self: func() roster.Identity { return roster.Identity{} },
+		directory: wan.New(localDC, id), changed: make(chan struct{}),
 	}
 }
 
@@ -66,14 +66,14 @@ func (d *Datacenters) Change(f func(*wan.Directory)) {
 
 // Await waits until ready reports true, ctx ends or the timeout passes.
 func (d *Datacenters) Await(ctx context.Context, timeout time.Duration, ready func(*wan.Directory) bool) (ok bool) {
-	for end := time.Now().Add(timeout); ; {
+	for deadline := time.Now().Add(timeout); ; {
 		changed := d.View(func(dir *wan.Directory) { ok = ready(dir) })
 		if ok {
 			return true
 		}
 		select {
 		case <-changed:
-		case <-time.After(time.Until(end)):
+		case <-time.After(time.Until(deadline)):
 			return false
 		case <-ctx.Done():
 			return false
@@ -100,17 +100,19 @@ func (d *Datacenters) Forward(datacenter string) (_ http.Handler, err error) {
 	if err != nil && !errors.Is(err, wan.ErrWait) {
 		return nil, err
 	}
-	return d.proxy(toDatacenter{d, datacenter}), nil
+	return d.proxy(datacenterTransport{d, datacenter}), nil
 }
 
-// toDatacenter sends requests to one datacenter.
-type toDatacenter struct {
+// datacenterTransport sends requests to one datacenter.
+type datacenterTransport struct {
 	*Datacenters
 	name string
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t toDatacenter) RoundTrip(req *http.Request) (*http.Response, error) { return t.Do(t.name, req) }
+func (t datacenterTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	return t.Do(t.name, req)
+}
 
 // These headers say where a forwarded request comes from.
 const (
@@ -122,7 +124,7 @@ const (
 // it uses only the path and the query. A server there answers the paths of the HTTP
 // API and those of [Handler].
 //
-// The request has a time limit, even if its context has no deadline; see [withinOf].
+// The request has a time limit, even if its context has no deadline; see [requestTimeout].
 // If no server answers, the error says which were asked. Nothing is sent twice that
 // may have changed something.
 func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, error) {
@@ -130,7 +132,7 @@ func (d *Datacenters) Do(datacenter string, req *http.Request) (*http.Response, 
 	if err != nil {
 		return nil, err
 	}
-	traffic, err := d.traffic.begin(datacenter, waits(req))
+	traffic, err := d.traffic.begin(datacenter, isBlockingQuery(req))
 	if err != nil {
 		return nil, err
 	}
@@ -146,26 +148,26 @@ func (d *Datacenters) send(pool *forward.Pool, id *roster.Identity, datacenter s
 		return nil, err
 	}
 	req = req.Clone(req.Context())
-	req.Header.Set(headerFrom, d.own)
+	req.Header.Set(headerFrom, d.localDC)
 	req.Header.Set(headerFromCluster, strconv.FormatUint(uint64(d.Self().Cluster), 16))
-	resp, err := d.forward(req, pool, id, forward.Options{Hold: d.hold, Timeout: withinOf(req)})
-	failed, ok := err.(*forwardError)
+	resp, err := d.forward(req, pool, id, forward.Options{Hold: d.hold, Timeout: requestTimeout(req)})
+	fwdErr, ok := err.(*forwardError)
 	if !ok {
 		return resp, err
 	}
-	if failed.Failure == forward.NoLeader {
+	if fwdErr.Failure == forward.NoLeader {
 		return nil, state.ErrNoLeader
 	}
 	var tried []string
-	for _, a := range failed.tried {
+	for _, a := range fwdErr.tried {
 		tried = append(tried, fmt.Sprintf("%v: %v", a.server, dialCause(a.err)))
 	}
-	if failed.Failure == forward.Unknown && !reads(req) {
+	if fwdErr.Failure == forward.Unknown && !isRead(req) {
 		tried = append(tried, "the change may have been made there")
 	}
 	d.View(func(dir *wan.Directory) {
-		if errors.Is(failed, errOtherCluster) || dir.Claimed(datacenter) {
-			tried = append(tried, dir.Unaccepted(datacenter).Error())
+		if errors.Is(fwdErr, errOtherCluster) || dir.Claimed(datacenter) {
+			tried = append(tried, dir.UnacceptedReason(datacenter).Error())
 		}
 	})
 	// Clients recognize this error by its first words.
@@ -190,7 +192,7 @@ func (d *Datacenters) Reach(ctx context.Context, server netip.AddrPort, id roste
 // rejects a request for another cluster. The result is zero if that fails.
 func (d *Datacenters) Identify(ctx context.Context, server netip.AddrPort) roster.Identity {
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
-	setCluster(req.Header, roster.Identity{Cluster: wan.Unstated})
+	setCluster(req.Header, roster.Identity{Cluster: wan.UnknownCluster})
 	resp, err := d.transport.RoundTrip(req)
 	if err != nil {
 		return roster.Identity{}

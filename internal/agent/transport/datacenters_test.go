@@ -15,11 +15,11 @@ import (
 	"praetor/swim"
 )
 
-// toDC2 returns a server's view of dc2, where these servers are. They are asked in
+// newDC2 returns a server's view of dc2, where these servers are. They are asked in
 // this order.
-func toDC2(t *testing.T, servers ...*answering) *Datacenters {
+func newDC2(t *testing.T, servers ...*fakeServer) *Datacenters {
 	t.Helper()
-	d := NewDatacenters(t.Context(), plain, "dc1", "a server", 0, slog.New(slog.DiscardHandler))
+	d := NewDatacenters(t.Context(), plainDialer, "dc1", "a server", 0, slog.New(slog.DiscardHandler))
 	var members []swim.Member
 	for _, s := range servers { // one by one: the newest is asked last
 		m := s.member(s.Addr().String())
@@ -32,9 +32,9 @@ func toDC2(t *testing.T, servers ...*answering) *Datacenters {
 
 // If a server of the other datacenter does not answer, the next one is asked. But a
 // change is not made twice, and the client hears of both.
-func TestAnotherDatacenterChangesNothingTwice(t *testing.T) {
-	well := func(w http.ResponseWriter) { _, _ = io.WriteString(w, "true") }
-	dies := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
+func TestRemoteWriteIsNotSentTwice(t *testing.T) {
+	succeed := func(w http.ResponseWriter) { _, _ = io.WriteString(w, "true") }
+	abort := func(http.ResponseWriter) { panic(http.ErrAbortHandler) }
 	for _, test := range []struct {
 		name, method  string
 		closed        bool // the first server's port
@@ -47,8 +47,8 @@ func TestAnotherDatacenterChangesNothingTwice(t *testing.T) {
 		{name: "a read", method: "GET", first: 1, second: 1, status: 200, text: "true"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			first, second := newAnswering(t, dies), newAnswering(t, well)
-			d := toDC2(t, first, second)
+			first, second := newFakeServer(t, abort), newFakeServer(t, succeed)
+			d := newDC2(t, first, second)
 			if test.closed {
 				first.Close()
 			}
@@ -61,7 +61,7 @@ func TestAnotherDatacenterChangesNothingTwice(t *testing.T) {
 			if w.Code != test.status || !strings.Contains(w.Body.String(), test.text) {
 				t.Errorf("answered %d %q", w.Code, w.Body)
 			}
-			if a, b := first.asked.Load(), second.asked.Load(); a != test.first || b != test.second {
+			if a, b := first.requests.Load(), second.requests.Load(); a != test.first || b != test.second {
 				t.Errorf("the servers were asked %d and %d times, want %d and %d", a, b, test.first, test.second)
 			}
 		})
@@ -69,9 +69,9 @@ func TestAnotherDatacenterChangesNothingTwice(t *testing.T) {
 }
 
 // The error must name each server with its port, and why it was not reached.
-func TestADatacenterThatIsDarkNamesItsServers(t *testing.T) {
-	first, second := newAnswering(t, nil), newAnswering(t, nil)
-	d := toDC2(t, first, second)
+func TestUnreachableDatacenterErrorListsServers(t *testing.T) {
+	first, second := newFakeServer(t, nil), newFakeServer(t, nil)
+	d := newDC2(t, first, second)
 	first.Close()
 	second.Close()
 	req, _ := http.NewRequest("PUT", "/v1/kv/a", nil)
@@ -79,7 +79,7 @@ func TestADatacenterThatIsDarkNamesItsServers(t *testing.T) {
 	if err == nil || !strings.HasPrefix(err.Error(), "Remote DC has no server currently reachable") {
 		t.Fatal(err)
 	}
-	for _, s := range []*answering{first, second} {
+	for _, s := range []*fakeServer{first, second} {
 		if !strings.Contains(err.Error(), s.Addr().String()+": connect: connection refused") {
 			t.Errorf("%v is not explained: %v", s.Addr(), err)
 		}
@@ -88,18 +88,18 @@ func TestADatacenterThatIsDarkNamesItsServers(t *testing.T) {
 
 // A server over there refuses agents of other clusters, and agents that were sent to it
 // by mistake. The request must not carry what would make it do so.
-func TestARequestSaysWhereItComesFrom(t *testing.T) {
+func TestForwardedRequestIdentifiesOrigin(t *testing.T) {
 	var got http.Header
-	s := newAnswering(t, func(http.ResponseWriter) {})
+	s := newFakeServer(t, func(http.ResponseWriter) {})
 	s.read = func(r *http.Request) { got = r.Header }
-	d := toDC2(t, s)
+	d := newDC2(t, s)
 	req, _ := http.NewRequest("GET", "/v1/kv/a", nil)
 	req.Header.Set(headerCluster, "c83de47a02c8fed7") // a client agent of this datacenter
 	if _, err := d.Do("dc2", req); err != nil || got.Get(headerCluster) != "" || got.Get(headerFrom) != "dc1" {
 		t.Errorf("%v, arrived with %v", err, got)
 	}
 	req.Header.Set(headerFrom, "dc3")
-	if _, err := d.Do("dc2", req); !errors.As(err, new(*wan.CircleError)) || s.asked.Load() != 1 {
+	if _, err := d.Do("dc2", req); !errors.As(err, new(*wan.LoopError)) || s.requests.Load() != 1 {
 		t.Errorf("forwarded for the second time: %v", err)
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// plain connects over the system's network, without TLS.
-var plain = Dialer{Network: network.System, Greet: greetPlain}
+// plainDialer connects over the system's network, without TLS.
+var plainDialer = Dialer{Network: network.System, Handshake: handshakePlain}
 
-func greetPlain(c net.Conn, _ netip.AddrPort, protocol byte) (net.Conn, error) {
+func handshakePlain(c net.Conn, _ netip.AddrPort, protocol byte) (net.Conn, error) {
 	_, err := c.Write([]byte{protocol})
 	return c, err
 }

@@ -15,8 +15,8 @@
 //
 // forward.go drives package forward, which selects the server and never resends a
 // write that may have been applied. leader.go lets it find the servers that have a
-// leader. ask.go has the requests that an agent makes for
-// itself, for its services and for DNS; answer.go is the server's side of them.
+// leader. rpc_client.go has the requests that an agent makes for
+// itself, for its services and for DNS; rpc_server.go is the server's side of them.
 // Both sides of that are the interface [Cluster].
 //
 // Package trust encrypts the connections and decides who may open one

@@ -20,8 +20,8 @@ type forwarding struct {
 	pool *forward.Pool
 
 	// Guarded by sender.mu.
-	home    *roster.Identity // that the servers must belong to, which may change while a request is held; zero means any
-	request forward.Request
+	identity *roster.Identity // that the servers must belong to, which may change while a request is held; zero means any
+	request  forward.Request
 }
 
 // forwardError is the error of a request that the forwarding policy has failed.
@@ -54,10 +54,10 @@ func (e *forwardError) Unwrap() (errs []error) {
 
 // forward sends a request to the servers of a pool until one responds, as package
 // forward decides. req must have passed through bufferBody.
-func (s *sender) forward(req *http.Request, pool *forward.Pool, home *roster.Identity, o forward.Options) (*http.Response, error) {
-	o.Read, o.Stream, o.Wait = reads(req), isStream(req), waitOf(req)
+func (s *sender) forward(req *http.Request, pool *forward.Pool, identity *roster.Identity, o forward.Options) (*http.Response, error) {
+	o.Read, o.Stream, o.Wait = isRead(req), isStream(req), blockingWait(req)
 	start := s.now()
-	f := &forwarding{sender: s, pool: pool, home: home, request: pool.NewRequest(start, o)}
+	f := &forwarding{sender: s, pool: pool, identity: identity, request: pool.NewRequest(start, o)}
 	var tried []attemptError
 	e := f.step(forward.Tick)
 	for e.Fail == 0 {
@@ -76,7 +76,7 @@ func (s *sender) forward(req *http.Request, pool *forward.Pool, home *roster.Ide
 		}
 		server := e.Send
 		resp, err := f.try(attempt, e)
-		if err != nil && errors.As(err, new(brokenBody)) {
+		if err != nil && errors.As(err, new(bodyReadError)) {
 			return nil, err
 		}
 		event := eventOf(req, resp, err)
@@ -119,9 +119,9 @@ func (f *forwarding) step(event forward.Event) forward.Effects {
 func (f *forwarding) stepLocked(event forward.Event) forward.Effects {
 	e := f.request.Step(f.now(), event)
 	for _, server := range e.Probe {
-		home := *f.home
+		identity := *f.identity
 		go func() {
-			result := f.probe(home, server)
+			result := f.probe(identity, server)
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			f.pool.Probed(f.now(), server, result)
@@ -135,7 +135,7 @@ func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, 
 	ctx, cancel := context.WithCancel(req.Context())
 	a := &watchedAttempt{cancel: cancel, uploading: isStream(req) && req.ProtoMajor == 2}
 	f.mu.Lock()
-	start, home := f.now(), *f.home
+	start, identity := f.now(), *f.identity
 	a.timer = time.AfterFunc(e.Wake-start, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -150,7 +150,7 @@ func (f *forwarding) try(req *http.Request, e forward.Effects) (*http.Response, 
 		}
 	})
 	f.mu.Unlock()
-	resp, err := f.attempt(ctx, req, home, e.Send, e.MayReject)
+	resp, err := f.attempt(ctx, req, identity, e.Send, e.MayReject)
 	f.mu.Lock()
 	a.ended = true
 	a.timer.Stop()

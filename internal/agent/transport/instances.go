@@ -11,9 +11,9 @@ import (
 // take longer than everything else. The encoding starts with the number of
 // instances. For each instance there follow its node, its service, the number
 // of its checks, and the checks (see catalog.AppendRow).
-func appendInstances(b []byte, is []catalog.Instance) []byte {
-	b = wire.AppendUvarint(b, uint64(len(is)))
-	for _, i := range is {
+func appendInstances(b []byte, instances []catalog.Instance) []byte {
+	b = wire.AppendUvarint(b, uint64(len(instances)))
+	for _, i := range instances {
 		b = catalog.AppendRow(b, catalog.Row{Node: i.Node})
 		b = catalog.AppendRow(b, catalog.Row{Service: i.Service})
 		b = wire.AppendUvarint(b, uint64(len(i.Checks)))
@@ -33,26 +33,26 @@ const (
 func decodeInstances(b []byte) ([]catalog.Instance, error) {
 	r := wire.NewReader(b)
 	n := r.Count(minInstance)
-	is := make([]catalog.Instance, 0, n)
+	instances := make([]catalog.Instance, 0, n)
 	for range n {
-		is = append(is, decodeInstance(r))
+		instances = append(instances, decodeInstance(r))
 	}
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decode instances: %w", err)
 	}
-	return is, nil
+	return instances, nil
 }
 
 func decodeInstance(r *wire.Reader) catalog.Instance {
 	i := catalog.Instance{Node: catalog.DecodeRow(r).Node, Service: catalog.DecodeRow(r).Service}
-	whole := i.Node != nil && i.Service != nil
+	valid := i.Node != nil && i.Service != nil
 	n := r.Count(minRow)
 	i.Checks = make([]*catalog.Check, 0, n)
 	for range n {
 		c := catalog.DecodeRow(r).Check
-		i.Checks, whole = append(i.Checks, c), whole && c != nil
+		i.Checks, valid = append(i.Checks, c), valid && c != nil
 	}
-	if !whole {
+	if !valid {
 		r.Fail(fmt.Errorf("%w: a row of another kind", wire.ErrValue))
 	}
 	return i

@@ -9,9 +9,9 @@ import (
 	"praetor/catalog"
 )
 
-// someInstances returns an instance with all fields set and one with as few as
+// testInstances returns an instance with all fields set and one with as few as
 // possible.
-func someInstances() []catalog.Instance {
+func testInstances() []catalog.Instance {
 	return []catalog.Instance{
 		{
 			Node:    &catalog.Node{ID: "id", Node: "n1", Address: "10.0.0.1", Datacenter: "dc1", Meta: map[string]string{"a": "b"}, CreateIndex: 1, ModifyIndex: 2},
@@ -22,9 +22,9 @@ func someInstances() []catalog.Instance {
 	}
 }
 
-func TestInstancesSurviveTheirEncoding(t *testing.T) {
+func TestInstancesRoundTrip(t *testing.T) {
 	for n := range 3 {
-		want := someInstances()[:n]
+		want := testInstances()[:n]
 		got, err := decodeInstances(appendInstances(nil, want))
 		if d := cmp.Diff(want, got); err != nil || d != "" {
 			t.Errorf("%d instances: %v %s", n, err, d)
@@ -33,7 +33,7 @@ func TestInstancesSurviveTheirEncoding(t *testing.T) {
 }
 
 // An encoding with a service in the place of a node must be refused.
-func TestRowsOfAnotherKindAreNoInstance(t *testing.T) {
+func TestDecodeInstancesRejectsWrongRowType(t *testing.T) {
 	s := catalog.AppendRow(nil, catalog.Row{Service: &catalog.Service{}})
 	n := catalog.AppendRow(nil, catalog.Row{Node: &catalog.Node{}})
 	join := func(parts ...[]byte) string {
@@ -51,14 +51,14 @@ func TestRowsOfAnotherKindAreNoInstance(t *testing.T) {
 }
 
 func FuzzDecodeInstances(f *testing.F) {
-	f.Add(appendInstances(nil, someInstances()))
+	f.Add(appendInstances(nil, testInstances()))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		is, err := decodeInstances(b)
+		instances, err := decodeInstances(b)
 		if err != nil {
 			return
 		}
-		again, err := decodeInstances(appendInstances(nil, is))
-		if d := cmp.Diff(is, again); err != nil || d != "" {
+		decoded, err := decodeInstances(appendInstances(nil, instances))
+		if d := cmp.Diff(instances, decoded); err != nil || d != "" {
 			t.Errorf("encoded and decoded again: %v %s", err, d)
 		}
 	})

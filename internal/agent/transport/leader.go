@@ -76,12 +76,12 @@ func isRejection(resp *http.Response) bool {
 }
 
 // probe asks a server for its leader.
-func (s *sender) probe(home roster.Identity, server netip.AddrPort) forward.Probe {
+func (s *sender) probe(identity roster.Identity, server netip.AddrPort) forward.Probe {
 	ctx, cancel := context.WithTimeout(s.ctx, probeTimeout)
 	defer cancel()
 	req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server.String()+pathProbe, nil) // the URL is valid
 	req.Header.Set(headerNoHold, "probe")
-	setCluster(req.Header, home)
+	setCluster(req.Header, identity)
 	if s.needsACL {
 		req.Header[headerNeedsACL] = noHold
 	}

@@ -34,7 +34,7 @@ type Links struct {
 const (
 	linkQueue       = 4096
 	dialTimeout     = 2 * time.Second        // when an agent connects to a server
-	linkDial        = 500 * time.Millisecond // between servers; short, to notice soon that a network has healed
+	linkDialTimeout = 500 * time.Millisecond // between servers; short, to notice soon that a network has healed
 	sendTimeout     = 10 * time.Second
 	redialAfter     = 50 * time.Millisecond
 	linkIdle        = 10 * time.Minute // a link that has sent nothing for so long ends
@@ -114,7 +114,7 @@ func (l *link) retire() bool {
 // next message, for a new connection.
 func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
 	credentials := l.links.dialer.credentials()
-	ctx, cancel := context.WithTimeout(l.links.ctx, linkDial)
+	ctx, cancel := context.WithTimeout(l.links.ctx, linkDialTimeout)
 	raw, err := l.links.dialer.Network.DialContext(ctx, "tcp", first.Addr.String())
 	cancel()
 	if err != nil {
@@ -122,7 +122,7 @@ func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
 		return nil
 	}
 	defer raw.Close()
-	conn, err := l.links.dialer.Greet(raw, first.Addr, portPeer)
+	conn, err := l.links.dialer.Handshake(raw, first.Addr, portPeer)
 	if err != nil {
 		l.drop(first)
 		return nil
@@ -133,8 +133,8 @@ func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
 			l.links.lost(l.to)
 		}
 	}()
-	gone := watchClose(conn)
-	go giveUpUnacknowledged(raw, gone)
+	closed := watchClose(conn)
+	go closeIfUnacknowledged(raw, closed)
 	w := bufio.NewWriterSize(conn, 64<<10)
 	w.Write(wire.AppendFrame(nil, []byte(l.links.self)))
 	idle := time.NewTimer(linkIdle)
@@ -153,7 +153,7 @@ func (l *link) session(first server.PeerMessage) (next *server.PeerMessage) {
 			if l.links.dialer.credentials() != credentials && m.Addr == first.Addr {
 				return new(m)
 			}
-		case <-gone:
+		case <-closed:
 			return nil
 		case <-idle.C:
 			return nil
@@ -204,38 +204,38 @@ func (l *link) drop(m server.PeerMessage) {
 // watchClose returns a channel that is closed when the other side closes the
 // connection. The other side never sends anything.
 func watchClose(conn net.Conn) <-chan struct{} {
-	gone := make(chan struct{})
+	closed := make(chan struct{})
 	go func() {
-		defer close(gone)
+		defer close(closed)
 		var b [1]byte
 		conn.Read(b[:])
 	}()
-	return gone
+	return closed
 }
 
-// giveUpUnacknowledged closes a connection whose data is not acknowledged. TCP
+// closeIfUnacknowledged closes a connection whose data is not acknowledged. TCP
 // itself would wait longer and longer between its attempts, and the link would
 // stay silent long after the network has healed. The function returns when gone
 // is closed.
-func giveUpUnacknowledged(conn net.Conn, gone <-chan struct{}) {
-	look := time.NewTicker(retransmitCheck)
-	defer look.Stop()
+func closeIfUnacknowledged(conn net.Conn, done <-chan struct{}) {
+	ticker := time.NewTicker(retransmitCheck)
+	defer ticker.Stop()
 	for {
 		select {
-		case <-look.C:
-			if unacknowledged(conn) >= maxRetransmits {
+		case <-ticker.C:
+			if retransmitCount(conn) >= maxRetransmits {
 				conn.Close()
 				return
 			}
-		case <-gone:
+		case <-done:
 			return
 		}
 	}
 }
 
-// unacknowledged returns how often conn has retransmitted its oldest unacknowledged
+// retransmitCount returns how often conn has retransmitted its oldest unacknowledged
 // data. An in-memory connection knows that itself; for others, the kernel does.
-func unacknowledged(conn net.Conn) int {
+func retransmitCount(conn net.Conn) int {
 	if c, ok := conn.(interface{ Retransmits() int }); ok {
 		return c.Retransmits()
 	}

@@ -19,14 +19,14 @@ import (
 
 // A newer server may send messages that this one does not know. They must not
 // break the connection.
-func TestUnknownKindsOfPeerMessagesAreSkipped(t *testing.T) {
+func TestUnknownPeerMessagesAreSkipped(t *testing.T) {
 	known := server.AppendPeer(nil, server.PeerBody{Forward: &server.Forward{ID: 7}})
 	vote := server.AppendPeer(nil, server.PeerBody{Raft: &raft.Message{Body: raft.VoteResponse{}}})
 	// change sets the byte behind the checksum and n others, and makes that
 	// right.
-	change := func(b []byte, n int, to byte) []byte {
+	patch := func(b []byte, n int, value byte) []byte {
 		b = bytes.Clone(b)
-		b[4+n] = to
+		b[4+n] = value
 		binary.BigEndian.PutUint32(b, crc32.Checksum(b[4:], crc32.MakeTable(crc32.Castagnoli)))
 		return b
 	}
@@ -35,9 +35,9 @@ func TestUnknownKindsOfPeerMessagesAreSkipped(t *testing.T) {
 		message []byte
 		skipped bool
 	}{
-		{"another kind", change(known, 0, 99), true},
-		{"another version of Raft's messages", change(vote, 1, 99), true},
-		{"another kind of Raft's messages", change(vote, 2, 99), true},
+		{"another kind", patch(known, 0, 99), true},
+		{"another version of Raft's messages", patch(vote, 1, 99), true},
+		{"another kind of Raft's messages", patch(vote, 2, 99), true},
 		{"a damaged one", append(bytes.Clone(known), 1), false},
 	} {
 		sent := wire.AppendFrame(nil, []byte("id-1"))

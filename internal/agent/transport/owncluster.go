@@ -20,52 +20,52 @@ import (
 // the client belongs to.
 const FileCluster = "cluster.json"
 
-// homeFile is a roster.Home in the form of its file. The ID is in hexadecimal,
+// clusterFile is a roster.Home in the form of its file. The ID is in hexadecimal,
 // because people compare it with gossip and the servers' logs, which show it
 // so.
-type homeFile struct {
+type clusterFile struct {
 	Cluster string
 	Epoch   raft.Epoch `json:",omitempty"`
-	Servers []roster.HomeServer
+	Servers []roster.KnownServer
 }
 
-// readHome reads which cluster this agent belongs to. Without a file, the agent
+// readClusterFile reads which cluster this agent belongs to. Without a file, the agent
 // belongs to none yet.
-func readHome(path string) (roster.Home, error) {
+func readClusterFile(path string) (roster.ClusterIdentity, error) {
 	b, err := os.ReadFile(path)
 	if path == "" || errors.Is(err, fs.ErrNotExist) {
-		return roster.Home{}, nil
+		return roster.ClusterIdentity{}, nil
 	}
-	var k homeFile
+	var file clusterFile
 	if err == nil {
-		err = json.Unmarshal(b, &k)
+		err = json.Unmarshal(b, &file)
 	}
 	var cluster uint64
 	if err == nil {
-		cluster, err = strconv.ParseUint(k.Cluster, 16, 64)
+		cluster, err = strconv.ParseUint(file.Cluster, 16, 64)
 	}
 	if err != nil {
-		return roster.Home{}, fmt.Errorf("the file %s, which says to which cluster this agent belongs, cannot be read: %w; restore it, or remove it and let the agent use the servers that it meets first", path, err)
+		return roster.ClusterIdentity{}, fmt.Errorf("the file %s, which says to which cluster this agent belongs, cannot be read: %w; restore it, or remove it and let the agent use the servers that it meets first", path, err)
 	}
-	return roster.Home{Identity: roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: k.Epoch}, Servers: k.Servers}, nil
+	return roster.ClusterIdentity{Identity: roster.Identity{Cluster: raft.ClusterID(cluster), Epoch: file.Epoch}, Servers: file.Servers}, nil
 }
 
-func writeHome(path string, h roster.Home) error {
+func writeClusterFile(path string, h roster.ClusterIdentity) error {
 	if path == "" {
 		return nil
 	}
-	b, err := json.Marshal(homeFile{strconv.FormatUint(uint64(h.Cluster), 16), h.Epoch, h.Servers})
+	b, err := json.Marshal(clusterFile{strconv.FormatUint(uint64(h.Cluster), 16), h.Epoch, h.Servers})
 	if err != nil {
 		return err
 	}
 	return durable.Replace(path, b)
 }
 
-// Remember makes the agent keep its cluster in a file, and reads the file if
+// PersistCluster makes the agent keep its cluster in a file, and reads the file if
 // the agent has run before. If path is "", it does neither.
-func (r *Servers) Remember(path string) (err error) {
+func (r *Servers) PersistCluster(path string) (err error) {
 	r.file = path
-	r.list.Home, err = readHome(path)
+	r.list.OwnCluster, err = readClusterFile(path)
 	return err
 }
 
@@ -113,9 +113,9 @@ func misdirectedError(req *http.Request, resp *http.Response) error {
 	return dialError(err)
 }
 
-// OnlyOwn returns a handler that passes on the requests of agents that this
+// OnlyOwnCluster returns a handler that passes on the requests of agents that this
 // server may serve, and refuses those of other clusters.
-func OnlyOwn(status func() *server.Status, h http.Handler) http.Handler {
+func OnlyOwnCluster(status func() *server.Status, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		st := status()
 		if want, err := clusterOf(r.Header); err != nil || !want.Accepts(st.Identity) {

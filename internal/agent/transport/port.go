@@ -42,11 +42,11 @@ const (
 
 // The limits of the server port.
 const (
-	PortConns     = 4096             // open connections over which agents forward requests
-	PortReserve   = 256              // kept free for other servers and for new connections; at most a quarter of all
-	helloTimeout  = 10 * time.Second // for the first message of a protocol
-	maxHello      = 256              // bytes in a server's ID
-	forwardStream = 16384            // requests under way on one forwarding connection
+	PortConns         = 4096             // open connections over which agents forward requests
+	PortReserve       = 256              // kept free for other servers and for new connections; at most a quarter of all
+	helloTimeout      = 10 * time.Second // for the first message of a protocol
+	maxHello          = 256              // bytes in a server's ID
+	maxForwardStreams = 16384            // requests under way on one forwarding connection
 )
 
 // Port accepts connections from other agents.
@@ -58,7 +58,7 @@ type Port struct {
 	requests *http.Server
 	log      *slog.Logger
 
-	forwarded *handedListener
+	forwarded *handoffListener
 	slots     chan struct{} // holds a token for each connection
 	agents    chan struct{} // holds a token for each connection that forwards requests
 
@@ -76,10 +76,10 @@ func NewPort(l net.Listener, conns int, h http.Handler, receive func(context.Con
 		listener: l, gate: openGate{}, receive: receive, log: log,
 		requests: &http.Server{
 			Handler: markForeign(h), ConnContext: withCaller, Protocols: &protocols, ReadHeaderTimeout: helloTimeout,
-			HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: forwardStream},
+			HTTP2:    &http.HTTP2Config{MaxConcurrentStreams: maxForwardStreams},
 			ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 		},
-		forwarded: newHandedListener(l.Addr()),
+		forwarded: newHandoffListener(l.Addr()),
 		slots:     make(chan struct{}, conns),
 		agents:    make(chan struct{}, conns-min(PortReserve, conns/4)),
 		conns:     map[net.Conn]struct{}{},
@@ -141,7 +141,7 @@ func (p *Port) track(c net.Conn) (untrack func()) {
 // admit takes one of the places for connections that forward requests, if one
 // is free. The other places are for servers: however many agents connect, a
 // server hears its leader.
-func (p *Port) admit(c net.Conn) (leave func(), err error) {
+func (p *Port) admit(c net.Conn) (release func(), err error) {
 	select {
 	case p.agents <- struct{}{}:
 		return func() { <-p.agents }, nil
@@ -154,7 +154,7 @@ func (p *Port) admit(c net.Conn) (leave func(), err error) {
 // serve finds out which protocol a connection uses, and serves it.
 func (p *Port) serve(ctx context.Context, raw net.Conn) {
 	untrack := p.track(raw)
-	c, who, err := p.gate.Accept(raw)
+	c, caller, err := p.gate.Accept(raw)
 	if err != nil {
 		untrack()
 		raw.Close()
@@ -162,12 +162,12 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 	}
 	r := bufio.NewReaderSize(c, 64<<10)
 	c.SetReadDeadline(time.Now().Add(helloTimeout))
-	kind := who.Protocol
+	kind := caller.Protocol
 	if kind != portPeer && kind != portBindings {
-		var leave func()
-		leave, err = p.admit(c)
-		ended := untrack
-		untrack = func() { leave(); ended() }
+		var release func()
+		release, err = p.admit(c)
+		untrackConn := untrack
+		untrack = func() { release(); untrackConn() }
 	}
 	switch {
 	case err != nil:
@@ -177,10 +177,10 @@ func (p *Port) serve(ctx context.Context, raw net.Conn) {
 		err = p.serveBindings(c, r)
 	case kind == portMux:
 		c.SetReadDeadline(time.Time{})
-		err = mux.Serve(context.WithValue(ctx, foreignKey{}, who.Foreign), c, r, p.requests.Handler, p.log)
+		err = mux.Serve(context.WithValue(ctx, foreignKey{}, caller.Foreign), c, r, p.requests.Handler, p.log)
 	case kind == portHTTP:
 		c.SetReadDeadline(time.Time{})
-		p.forwarded.hand(&handedConn{Conn: c, r: r, closed: untrack, foreign: who.Foreign})
+		p.forwarded.handOff(&handoffConn{Conn: c, r: r, onClose: untrack, foreign: caller.Foreign})
 		return
 	default:
 		err = fmt.Errorf("protocol byte %#x is unknown", kind)
@@ -225,7 +225,7 @@ func (p *Port) servePeer(ctx context.Context, c net.Conn, r *bufio.Reader) error
 type foreignKey struct{}
 
 func withCaller(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, foreignKey{}, c.(*handedConn).foreign)
+	return context.WithValue(ctx, foreignKey{}, c.(*handoffConn).foreign)
 }
 
 // markForeign treats the requests of such a caller as coming from another datacenter,
@@ -239,20 +239,20 @@ func markForeign(h http.Handler) http.Handler {
 	})
 }
 
-// handedListener is a listener for an http.Server. Its connections come from
+// handoffListener is a listener for an http.Server. Its connections come from
 // hand.
-type handedListener struct {
+type handoffListener struct {
 	addr  net.Addr
 	conns chan net.Conn
 	once  sync.Once
 	done  chan struct{}
 }
 
-func newHandedListener(addr net.Addr) *handedListener {
-	return &handedListener{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
+func newHandoffListener(addr net.Addr) *handoffListener {
+	return &handoffListener{addr: addr, conns: make(chan net.Conn), done: make(chan struct{})}
 }
 
-func (l *handedListener) hand(c net.Conn) {
+func (l *handoffListener) handOff(c net.Conn) {
 	select {
 	case l.conns <- c:
 	case <-l.done:
@@ -261,7 +261,7 @@ func (l *handedListener) hand(c net.Conn) {
 }
 
 // Accept implements net.Listener.
-func (l *handedListener) Accept() (net.Conn, error) {
+func (l *handoffListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
@@ -271,28 +271,28 @@ func (l *handedListener) Accept() (net.Conn, error) {
 }
 
 // Close implements net.Listener.
-func (l *handedListener) Close() error {
+func (l *handoffListener) Close() error {
 	l.once.Do(func() { close(l.done) })
 	return nil
 }
 
 // Addr implements net.Listener.
-func (l *handedListener) Addr() net.Addr { return l.addr }
+func (l *handoffListener) Addr() net.Addr { return l.addr }
 
-// handedConn is a connection whose first bytes have been read into r.
-type handedConn struct {
+// handoffConn is a connection whose first bytes have been read into r.
+type handoffConn struct {
 	net.Conn
 	r       *bufio.Reader
 	once    sync.Once
-	closed  func()
+	onClose func()
 	foreign bool // see trust.Caller.Foreign
 }
 
 // Read implements net.Conn.
-func (c *handedConn) Read(b []byte) (int, error) { return c.r.Read(b) }
+func (c *handoffConn) Read(b []byte) (int, error) { return c.r.Read(b) }
 
 // Close implements net.Conn.
-func (c *handedConn) Close() error {
-	c.once.Do(c.closed)
+func (c *handoffConn) Close() error {
+	c.once.Do(c.onClose)
 	return c.Conn.Close()
 }

@@ -15,14 +15,14 @@ import (
 
 // A server must hear its leader even if agents use up all their connections.
 // Otherwise it would start an election against a healthy leader.
-func TestAServerFullOfAgentsHearsItsLeader(t *testing.T) {
+func TestFullPortStillAcceptsLeader(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	heard := make(chan raft.NodeID, 1)
+	received := make(chan raft.NodeID, 1)
 	p := NewPort(l, PortConns+PortReserve, http.NotFoundHandler(), func(_ context.Context, from raft.NodeID, _ server.PeerBody) error {
-		heard <- from
+		received <- from
 		return nil
 	}, slog.New(slog.DiscardHandler))
 	for range PortConns {
@@ -31,7 +31,7 @@ func TestAServerFullOfAgentsHearsItsLeader(t *testing.T) {
 	}
 	go p.Run(t.Context())
 
-	say := func(b []byte) net.Conn {
+	dialAndSend := func(b []byte) net.Conn {
 		c, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -42,13 +42,13 @@ func TestAServerFullOfAgentsHearsItsLeader(t *testing.T) {
 		}
 		return c
 	}
-	if _, err := io.ReadAll(say([]byte{portMux})); err != nil {
+	if _, err := io.ReadAll(dialAndSend([]byte{portMux})); err != nil {
 		t.Errorf("one more agent: %v, want it closed", err)
 	}
 	m := raft.Message{From: "leader", To: "s", Cluster: 1, Term: 1, Body: raft.Heartbeat{}}
 	b := wire.AppendFrame([]byte{portPeer}, []byte("leader"))
-	say(wire.AppendFrame(b, server.AppendPeer(nil, server.PeerBody{Raft: &m})))
-	if from := <-heard; from != "leader" {
+	dialAndSend(wire.AppendFrame(b, server.AppendPeer(nil, server.PeerBody{Raft: &m})))
+	if from := <-received; from != "leader" {
 		t.Errorf("heard %q", from)
 	}
 }

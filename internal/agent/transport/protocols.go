@@ -57,11 +57,11 @@ func newConnections(ctx context.Context, d Dialer) *connections {
 func (c *connections) RoundTrip(req *http.Request) (*http.Response, error) {
 	short := isShort(req)
 	c.mu.Lock()
-	if now := c.dialer.credentials(); c.current == nil || c.current.credentials != now {
+	if creds := c.dialer.credentials(); c.current == nil || c.current.credentials != creds {
 		if c.current != nil {
 			go c.current.drain(c.ctx)
 		}
-		c.current = newProtocols(c.ctx, c.dialer, now)
+		c.current = newProtocols(c.ctx, c.dialer, creds)
 	}
 	p := c.current
 	if short {
@@ -70,9 +70,9 @@ func (c *connections) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	c.mu.Unlock()
 	if short {
-		return p.overFrames(req)
+		return p.sendFrames(req)
 	}
-	return p.overHTTP2(req)
+	return p.sendHTTP2(req)
 }
 
 // drain closes the connections once their requests have ended.
@@ -114,18 +114,18 @@ func newProtocols(ctx context.Context, d Dialer, c trust.Credentials) *protocols
 	}
 }
 
-// overFrames sends a short request.
-func (p *protocols) overFrames(req *http.Request) (*http.Response, error) {
+// sendFrames sends a short request.
+func (p *protocols) sendFrames(req *http.Request) (*http.Response, error) {
 	resp, err := p.frames.RoundTrip(req)
-	if errors.Is(err, mux.ErrTooLong) && reads(req) {
+	if errors.Is(err, mux.ErrTooLong) && isRead(req) {
 		return p.http2.RoundTrip(req)
 	}
 	return resp, err
 }
 
-// overHTTP2 sends a request over HTTP/2. If the request is canceled before it has a
+// sendHTTP2 sends a request over HTTP/2. If the request is canceled before it has a
 // connection, the error is a dial error.
-func (p *protocols) overHTTP2(req *http.Request) (*http.Response, error) {
+func (p *protocols) sendHTTP2(req *http.Request) (*http.Response, error) {
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
 	resp, err := p.http2.RoundTrip(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
@@ -141,11 +141,11 @@ func (p *protocols) overHTTP2(req *http.Request) (*http.Response, error) {
 // long, and a transaction must not be sent twice.
 func isShort(req *http.Request) bool {
 	path := req.URL.Path
-	return mux.Fits(req) && !waits(req) && path != "/v1/txn" && path != "/v1/snapshot"
+	return mux.Fits(req) && !isBlockingQuery(req) && path != "/v1/txn" && path != "/v1/snapshot"
 }
 
-// waits reports whether a request is a blocking query. Such a query names the
+// isBlockingQuery reports whether a request is a blocking query. Such a query names the
 // index that the client has already seen.
-func waits(req *http.Request) bool {
+func isBlockingQuery(req *http.Request) bool {
 	return req.URL.RawQuery != "" && req.URL.Query().Has("index")
 }

@@ -16,18 +16,18 @@ import (
 	"praetor/swim"
 )
 
-// proxied starts an HTTP server that forwards to a server with the given
+// startProxy starts an HTTP server that forwards to a server with the given
 // handler, as a client agent does. Its requests end with ctx.
-func proxied(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest.Server {
+func startProxy(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest.Server {
 	t.Helper()
-	behind := httptest.NewServer(h)
-	t.Cleanup(behind.Close)
-	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
+	backend := httptest.NewServer(h)
+	t.Cleanup(backend.Close)
+	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
 	tr := &http.Transport{}
 	t.Cleanup(tr.CloseIdleConnections)
 	r.transport = tr
-	at := netip.MustParseAddrPort(behind.Listener.Addr().String())
-	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(at.Addr(), 1), Tags: roster.ServerTags("dc1", "1", int(at.Port()))}}, "client")
+	addr := netip.MustParseAddrPort(backend.Listener.Addr().String())
+	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: roster.ServerTags("dc1", "1", int(addr.Port()))}}, "client")
 	front := httptest.NewUnstartedServer(r.Proxy())
 	front.Config.BaseContext = func(net.Listener) context.Context { return ctx }
 	front.Start()
@@ -38,16 +38,16 @@ func proxied(t *testing.T, ctx context.Context, h http.HandlerFunc) *httptest.Se
 // A request that was cut short must not look like a success. A client would
 // take an empty answer with status 200 for a successful write, or for an empty
 // value.
-func TestWhatIsCutShortIsNoSuccess(t *testing.T) {
+func TestInterruptedRequestIsNotSuccess(t *testing.T) {
 	for _, method := range []string{"GET", "PUT"} {
 		t.Run("the agent stops during a "+method, func(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
-			asked := make(chan struct{})
-			s := proxied(t, ctx, func(_ http.ResponseWriter, r *http.Request) {
-				close(asked)
+			received := make(chan struct{})
+			s := startProxy(t, ctx, func(_ http.ResponseWriter, r *http.Request) {
+				close(received)
 				<-r.Context().Done()
 			})
-			go func() { <-asked; stop() }()
+			go func() { <-received; stop() }()
 			req, _ := http.NewRequest(method, s.URL+"/v1/kv/a?index=7", nil)
 			resp, err := http.DefaultClient.Do(req)
 			if err != nil {
@@ -60,7 +60,7 @@ func TestWhatIsCutShortIsNoSuccess(t *testing.T) {
 		})
 	}
 	t.Run("the body breaks off", func(t *testing.T) {
-		s := proxied(t, t.Context(), func(w http.ResponseWriter, r *http.Request) { _, _ = io.ReadAll(r.Body) })
+		s := startProxy(t, t.Context(), func(w http.ResponseWriter, r *http.Request) { _, _ = io.ReadAll(r.Body) })
 		for _, path := range []string{"/v1/kv/a", "/v1/txn"} { // a short request, and one of any length
 			c, err := net.Dial("tcp", s.Listener.Addr().String())
 			if err != nil {
@@ -68,10 +68,10 @@ func TestWhatIsCutShortIsNoSuccess(t *testing.T) {
 			}
 			fmt.Fprintf(c, "PUT %s HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\nConnection: close\r\n\r\nhalf", path)
 			c.(*net.TCPConn).CloseWrite()
-			answer, _ := io.ReadAll(c)
+			resp, _ := io.ReadAll(c)
 			c.Close()
-			if !strings.HasPrefix(string(answer), "HTTP/1.1 400") {
-				t.Errorf("%s: got %q", path, answer)
+			if !strings.HasPrefix(string(resp), "HTTP/1.1 400") {
+				t.Errorf("%s: got %q", path, resp)
 			}
 		}
 	})
@@ -79,9 +79,9 @@ func TestWhatIsCutShortIsNoSuccess(t *testing.T) {
 
 // The proxy of net/http drops parameters that it cannot parse. With them, a
 // write could lose its condition.
-func TestAParameterThatDoesNotParseReachesTheServer(t *testing.T) {
+func TestMalformedQueryReachesServer(t *testing.T) {
 	got := make(chan string, 1)
-	s := proxied(t, t.Context(), func(_ http.ResponseWriter, r *http.Request) { got <- r.URL.RawQuery })
+	s := startProxy(t, t.Context(), func(_ http.ResponseWriter, r *http.Request) { got <- r.URL.RawQuery })
 	for _, query := range []string{"cas=0;", "cas=0%", "filter=Service.Port==1;"} {
 		req, _ := http.NewRequest("PUT", s.URL+"/v1/kv/a", nil)
 		req.URL.RawQuery = query

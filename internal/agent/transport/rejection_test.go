@@ -15,24 +15,24 @@ import (
 
 // An HTTP/2 client stops sending when it sees a rejection, and waits for the end of
 // the response. That end must not depend on more of the request's body.
-func TestARejectionEndsWhileTheBodyIsStalled(t *testing.T) {
+func TestRejectionCompletesWhileBodyIsStalled(t *testing.T) {
 	const sent = 1000
-	behind := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	backend := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		io.CopyN(io.Discard, r.Body, sent) // the proxy now waits for more
 		http.Error(w, "no", http.StatusForbidden)
 	}))
-	behind.EnableHTTP2 = true
-	behind.Config.Protocols = new(http.Protocols)
-	behind.Config.Protocols.SetUnencryptedHTTP2(true)
-	behind.Start()
-	defer behind.Close()
+	backend.EnableHTTP2 = true
+	backend.Config.Protocols = new(http.Protocols)
+	backend.Config.Protocols.SetUnencryptedHTTP2(true)
+	backend.Start()
+	defer backend.Close()
 
-	r := NewServers(t.Context(), plain, "dc1", 0, slog.New(slog.DiscardHandler))
-	tr := &http.Transport{Protocols: behind.Config.Protocols}
+	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
+	tr := &http.Transport{Protocols: backend.Config.Protocols}
 	defer tr.CloseIdleConnections()
 	r.transport = tr
-	at := netip.MustParseAddrPort(behind.Listener.Addr().String())
-	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(at.Addr(), 1), Tags: roster.ServerTags("dc1", "1", int(at.Port()))}}, "client")
+	addr := netip.MustParseAddrPort(backend.Listener.Addr().String())
+	r.update([]swim.Member{{State: swim.Alive, Addr: netip.AddrPortFrom(addr.Addr(), 1), Tags: roster.ServerTags("dc1", "1", int(addr.Port()))}}, "client")
 	front := httptest.NewUnstartedServer(r.Proxy())
 	front.EnableHTTP2 = true
 	front.StartTLS()

@@ -10,15 +10,15 @@ import (
 	"praetor/internal/lib/network"
 )
 
-// A Greeter begins a new connection to the server at addr, and selects the
+// A Handshaker begins a new connection to the server at addr, and selects the
 // protocol. It returns the connection on which the protocol follows.
 // [trust.Policy] has one for each gossip pool.
-type Greeter func(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error)
+type Handshaker func(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error)
 
 // A Dialer connects to the server port of other agents.
 type Dialer struct {
-	Network network.Network
-	Greet   Greeter
+	Network   network.Network
+	Handshake Handshaker
 	// Credentials, if not nil, tells what Greet would use now. After a change, new
 	// requests and messages go over new connections.
 	Credentials func() trust.Credentials
@@ -42,7 +42,7 @@ func (d Dialer) forProtocol(protocol byte) func(context.Context, string) (net.Co
 			return nil, err
 		}
 		to, _ := netip.ParseAddrPort(addr) // attempt has made addr from one
-		c, err := d.Greet(raw, to, protocol)
+		c, err := d.Handshake(raw, to, protocol)
 		if err != nil {
 			raw.Close()
 			return nil, dialError(err)

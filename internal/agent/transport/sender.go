@@ -38,12 +38,12 @@ func (s *sender) now() time.Duration { return time.Since(s.epoch) }
 
 // attempt sends a request to one server, until ctx ends. home is the cluster that the
 // server must belong to; zero means any. For mayReject, see forward.Effects.
-func (s *sender) attempt(ctx context.Context, req *http.Request, home roster.Identity, server netip.AddrPort, mayReject bool) (*http.Response, error) {
+func (s *sender) attempt(ctx context.Context, req *http.Request, identity roster.Identity, server netip.AddrPort, mayReject bool) (*http.Response, error) {
 	attempt := req.WithContext(ctx) // a shallow copy is cheaper than Clone
 	attempt.URL = &url.URL{Scheme: "http", Host: server.String(), Path: req.URL.Path, RawPath: req.URL.RawPath, RawQuery: req.URL.RawQuery}
 	attempt.Header = maps.Clone(req.Header)
 	attempt.Body = attemptBody(req)
-	setCluster(attempt.Header, home)
+	setCluster(attempt.Header, identity)
 	delete(attempt.Header, headerNoHold) // the previous hop may have set it
 	delete(attempt.Header, headerNeedsACL)
 	if s.needsACL {
@@ -88,20 +88,20 @@ func (s *sender) proxy(t http.RoundTripper) http.Handler {
 				p.Out.Header.Set("Via", "1.0 praetor") // tells the server that this client needs a Content-Length
 			}
 		},
-		ErrorHandler: answerError,
+		ErrorHandler: writeProxyError,
 		BufferPool:   buffers,
 		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 }
 
-// answerError answers a request that could not be forwarded. It does so even if the
+// writeProxyError answers a request that could not be forwarded. It does so even if the
 // request's context has ended. The client may be gone, but the contexts of all
 // clients end when the agent stops, too. Without an answer, the client would get
 // status 200.
-func answerError(w http.ResponseWriter, req *http.Request, err error) {
-	var broken brokenBody
-	if errors.As(err, &broken) {
-		early.Error(w, fmt.Sprintf("Failed to read the request's body: %v", broken), http.StatusBadRequest)
+func writeProxyError(w http.ResponseWriter, req *http.Request, err error) {
+	var readErr bodyReadError
+	if errors.As(err, &readErr) {
+		early.Error(w, fmt.Sprintf("Failed to read the request's body: %v", readErr), http.StatusBadRequest)
 		return
 	}
 	status := http.StatusInternalServerError
@@ -114,8 +114,8 @@ func answerError(w http.ResponseWriter, req *http.Request, err error) {
 	early.Error(w, err.Error(), status)
 }
 
-// reads reports whether a request changes nothing.
-func reads(req *http.Request) bool {
+// isRead reports whether a request changes nothing.
+func isRead(req *http.Request) bool {
 	return req.Method == http.MethodGet || req.Method == http.MethodHead
 }
 

@@ -32,7 +32,7 @@ type Cluster interface {
 	// stale.
 	Registered(ctx context.Context, node string) (local.View, error)
 	// Locate reports the network coordinate of a node. The report may be lost.
-	Locate(ctx context.Context, node string, place coordinate.Coordinate) error
+	Locate(ctx context.Context, node string, coord coordinate.Coordinate) error
 }
 
 var _ Cluster = (*Servers)(nil)
@@ -84,10 +84,10 @@ func (r *Servers) Await(ctx context.Context) {
 }
 
 // Servers returns the live servers, and the cluster that they must belong to.
-func (r *Servers) Servers() (home roster.Identity, addrs []netip.AddrPort) {
+func (r *Servers) Servers() (identity roster.Identity, addrs []netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.list.Home.Identity, r.list.Addrs()
+	return r.list.OwnCluster.Identity, r.list.Addrs()
 }
 
 // RoundTrip implements http.RoundTripper. It sends the request to a server, and to
@@ -106,22 +106,22 @@ func (r *Servers) RoundTrip(req *http.Request) (resp *http.Response, err error) 
 	list := r.list
 	r.mu.Unlock()
 	// With only strangers alive, the servers that gossip believes failed get one try.
-	lost := len(list.Addrs()) == 0 && list.Strangers() != ""
-	redial := !lost && (len(list.Servers()) > 0 || list.Forming())
-	resp, err = r.forward(req, &r.pool, &r.list.Home.Identity, forward.Options{Hold: r.hold, Redial: redial})
-	failed, ok := err.(*forwardError)
+	onlyForeign := len(list.Addrs()) == 0 && list.ForeignWarning() != ""
+	redial := !onlyForeign && (len(list.Servers()) > 0 || list.Forming())
+	resp, err = r.forward(req, &r.pool, &r.list.OwnCluster.Identity, forward.Options{Hold: r.hold, Redial: redial})
+	fwdErr, ok := err.(*forwardError)
 	switch {
-	case !ok, failed.Failure == forward.Unknown && reads(req):
+	case !ok, fwdErr.Failure == forward.Unknown && isRead(req):
 		return resp, err
-	case failed.Failure == forward.Unknown:
+	case fwdErr.Failure == forward.Unknown:
 		return nil, fmt.Errorf("%w; the write may or may not take effect", err)
-	case failed.Failure == forward.NoLeader:
+	case fwdErr.Failure == forward.NoLeader:
 		return nil, state.ErrNoLeader
-	case lost:
-		return nil, fmt.Errorf("No known Consul servers: %s", list.Strangers())
+	case onlyForeign:
+		return nil, fmt.Errorf("No known Consul servers: %s", list.ForeignWarning())
 	case list.Forming():
 		return nil, errForming
-	case len(failed.tried) == 0:
+	case len(fwdErr.tried) == 0:
 		return nil, errNoServers
 	}
 	return nil, fmt.Errorf("%w: no server can be reached: %w", state.ErrNoLeader, err)
@@ -164,25 +164,25 @@ func (r *Servers) update(ms []swim.Member, id string) {
 	r.mu.Lock()
 	next := r.list
 	r.mu.Unlock()
-	old, said := next.Home, next.Strangers()
+	old, oldWarning := next.OwnCluster, next.ForeignWarning()
 	next.Update(ms, r.datacenter, id)
-	if !next.Home.Equal(old) {
-		if err := writeHome(r.file, next.Home); err != nil {
+	if !next.OwnCluster.Equal(old) {
+		if err := writeClusterFile(r.file, next.OwnCluster); err != nil {
 			r.log.Warn("agent: cannot remember to which cluster this agent belongs", "error", err)
 		}
 	}
-	if old.Cluster != 0 && next.Home.Cluster != old.Cluster {
+	if old.Cluster != 0 && next.OwnCluster.Cluster != old.Cluster {
 		r.log.Warn("agent: this agent's cluster is gone for good, and it uses the servers of another one from now on",
-			"was", fmt.Sprintf("%x", uint64(old.Cluster)), "now", fmt.Sprintf("%x", uint64(next.Home.Cluster)))
+			"was", fmt.Sprintf("%x", uint64(old.Cluster)), "now", fmt.Sprintf("%x", uint64(next.OwnCluster.Cluster)))
 	}
-	if old.Cluster == next.Home.Cluster && old.Epoch < next.Home.Epoch {
-		r.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.Home.Epoch.String())
+	if old.Cluster == next.OwnCluster.Cluster && old.Epoch < next.OwnCluster.Epoch {
+		r.log.Warn("agent: the cluster was recovered; servers that missed the recovery are no longer used", "epoch", next.OwnCluster.Epoch.String())
 	}
-	if old.Epoch != next.Home.Epoch && r.Recovered != nil {
-		r.Recovered(next.Home.Identity)
+	if old.Epoch != next.OwnCluster.Epoch && r.Recovered != nil {
+		r.Recovered(next.OwnCluster.Identity)
 	}
-	if text := next.Strangers(); text != "" && text != said {
-		r.log.Warn("agent: " + text)
+	if warning := next.ForeignWarning(); warning != "" && warning != oldWarning {
+		r.log.Warn("agent: " + warning)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

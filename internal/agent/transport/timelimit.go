@@ -11,27 +11,27 @@ import (
 // covers the whole way: all attempts, the time on the network, and the time that a
 // server there waits for its leader.
 const (
-	answerWithin  = 30 * time.Second
-	archiveWithin = 40 * time.Minute // for a snapshot that is restored: it must arrive first
-	longestWait   = 10 * time.Minute // of a blocking query
-	defaultWait   = 5 * time.Minute
+	responseTimeout = 30 * time.Second
+	restoreTimeout  = 40 * time.Minute // for a snapshot that is restored: it must arrive first
+	maxWait         = 10 * time.Minute // of a blocking query
+	defaultWait     = 5 * time.Minute
 )
 
-// withinOf returns how long a request may take until its answer begins, apart from
+// requestTimeout returns how long a request may take until its answer begins, apart from
 // the wait of a blocking query.
-func withinOf(req *http.Request) time.Duration {
+func requestTimeout(req *http.Request) time.Duration {
 	switch {
-	case req.URL.Path == "/v1/snapshot" && !reads(req):
-		return archiveWithin
+	case req.URL.Path == "/v1/snapshot" && !isRead(req):
+		return restoreTimeout
 	case isStream(req):
-		return 2 * answerWithin // the client may still be sending
+		return 2 * responseTimeout // the client may still be sending
 	}
-	return answerWithin
+	return responseTimeout
 }
 
-// waitOf returns how long a blocking query may wait. For other requests, it is 0.
-func waitOf(req *http.Request) time.Duration {
-	if !waits(req) {
+// blockingWait returns how long a blocking query may wait. For other requests, it is 0.
+func blockingWait(req *http.Request) time.Duration {
+	if !isBlockingQuery(req) {
 		return 0
 	}
 	wait := requestedWait(req)
@@ -43,14 +43,14 @@ func requestedWait(req *http.Request) time.Duration {
 	if err != nil || wait <= 0 {
 		wait = defaultWait
 	}
-	return min(wait, longestWait)
+	return min(wait, maxWait)
 }
 
 // withWaitReduced returns a blocking query without the time that it has already waited
 // on other servers, so that it still ends when its client expects.
 func withWaitReduced(req *http.Request, waited time.Duration) *http.Request {
 	query, err := url.ParseQuery(req.URL.RawQuery)
-	if _, invalid := time.ParseDuration(cmp.Or(query.Get("wait"), "0")); err != nil || invalid != nil {
+	if _, waitErr := time.ParseDuration(cmp.Or(query.Get("wait"), "0")); err != nil || waitErr != nil {
 		return req // the server reports the error
 	}
 	query.Set("wait", max(requestedWait(req)-waited, time.Millisecond).String())

@@ -13,20 +13,20 @@ import (
 	"praetor/internal/state"
 )
 
-// maxUnderWay limits the requests to one datacenter that are under way. If the
+// maxInFlight limits the requests to one datacenter that are under way. If the
 // datacenter is dark, each of them takes a while to fail. Client agents send them over
 // the connections that local requests use as well, and these have room for four times
 // as many. Blocking queries do not count: they use other connections.
-const maxUnderWay = 4096
+const maxInFlight = 4096
 
 // Traffic has the figures of the requests to one datacenter since the agent started.
 type Traffic struct {
 	Datacenter string
-	Answers    metric.Distribution // how long each took until its answer began, without blocking queries
+	Latency    metric.Distribution // how long each took until its answer began, without blocking queries
 	Requests   atomic.Uint64
 	Errors     atomic.Uint64 // requests that were not answered
 
-	underWay atomic.Int64
+	inFlight atomic.Int64
 }
 
 // traffic has the figures of all datacenters.
@@ -35,8 +35,8 @@ type traffic struct {
 	all map[string]*Traffic // by name in lower case
 }
 
-// to returns the figures of a datacenter.
-func (t *traffic) to(datacenter string) *Traffic {
+// get returns the figures of a datacenter.
+func (t *traffic) get(datacenter string) *Traffic {
 	name := strings.ToLower(datacenter)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -49,19 +49,19 @@ func (t *traffic) to(datacenter string) *Traffic {
 	return t.all[name]
 }
 
-// passage is a request under way.
-type passage struct {
+// trackedRequest is a request under way.
+type trackedRequest struct {
 	*Traffic
-	begun time.Time
-	waits bool
+	start    time.Time
+	blocking bool
 }
 
 // begin counts a request. It returns an error if too many are under way.
-func (t *traffic) begin(datacenter string, waits bool) (passage, error) {
-	p := passage{t.to(datacenter), time.Now(), waits}
+func (t *traffic) begin(datacenter string, blocking bool) (trackedRequest, error) {
+	p := trackedRequest{t.get(datacenter), time.Now(), blocking}
 	p.Requests.Add(1)
-	if !waits && p.underWay.Add(1) > maxUnderWay {
-		p.underWay.Add(-1)
+	if !blocking && p.inFlight.Add(1) > maxInFlight {
+		p.inFlight.Add(-1)
 		p.Errors.Add(1)
 		return p, fmt.Errorf("datacenter %q: %w", datacenter, state.ErrBusy)
 	}
@@ -69,16 +69,16 @@ func (t *traffic) begin(datacenter string, waits bool) (passage, error) {
 }
 
 // end counts the outcome. That a client did not wait for the answer is no error.
-func (p passage) end(err error, gone bool) {
-	if !p.waits {
-		p.underWay.Add(-1)
+func (p trackedRequest) end(err error, canceled bool) {
+	if !p.blocking {
+		p.inFlight.Add(-1)
 	}
 	switch {
-	case gone:
+	case canceled:
 	case err != nil:
 		p.Errors.Add(1)
-	case !p.waits:
-		p.Answers.Since(p.begun)
+	case !p.blocking:
+		p.Latency.Since(p.start)
 	}
 }
 

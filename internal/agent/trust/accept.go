@@ -19,14 +19,14 @@ const (
 	tlsRecord = 0x16 // the first byte that an ordinary TLS client sends
 
 	handshakeTimeout = 5 * time.Second
-	maxRefusal       = 1024 // bytes
+	maxRejection     = 1024 // bytes
 )
 
 // An agent that speaks only plain text may call before gossip has announced it.
 // The server looks for it so many times before it refuses the connection.
 const (
-	gossipLooks = 20
-	gossipPause = 50 * time.Millisecond
+	gossipPolls        = 20
+	gossipPollInterval = 50 * time.Millisecond
 )
 
 // placeholderName is the name in the certificate of a server that has no
@@ -43,44 +43,44 @@ var placeholder = sync.OnceValues(func() (*tls.Certificate, error) {
 // no longer be admitted. Accept logs why a caller is refused.
 func (p *Policy) Accept(raw net.Conn) (net.Conn, Caller, error) {
 	w := p.open.wrap(raw)
-	c, who, err := p.accept(w)
+	c, caller, err := p.accept(w)
 	if err == nil {
-		again := who
+		latest := caller
 		w.watch(func(r Rule) error {
-			p.assess(&again)
-			return r.Check(again)
+			p.assess(&latest)
+			return r.Check(latest)
 		})
 	}
-	return c, who, err
+	return c, caller, err
 }
 
-func (p *Policy) accept(c net.Conn) (_ net.Conn, who Caller, err error) {
+func (p *Policy) accept(c net.Conn) (_ net.Conn, caller Caller, err error) {
 	c.SetDeadline(time.Now().Add(handshakeTimeout))
 	defer c.SetDeadline(time.Time{})
 	var first [1]byte
 	if _, err := io.ReadFull(c, first[:]); err != nil {
-		return nil, who, err // no warning: a TCP check does this
+		return nil, caller, err // no warning: a TCP check does this
 	}
 	switch first[0] {
 	case startTLS:
 		s := session{tls.Server(c, p.serverConfig())}
-		if who, err = p.acceptTLS(s); err != nil {
+		if caller, err = p.acceptTLS(s); err != nil {
 			p.warn("tls: the server port refused a caller", "from", c.RemoteAddr(), "reason", err)
 		}
-		return s, who, err
+		return s, caller, err
 	case tlsRecord:
 		err = errors.New("the server port is for agents; HTTPS is on ports.https")
 		p.warn("tls: the server port refused an HTTPS client", "from", c.RemoteAddr(), "reason", err)
-		return nil, who, err
+		return nil, caller, err
 	}
-	for i := 0; i < gossipLooks && p.Rule().key; i++ {
-		time.Sleep(gossipPause)
+	for i := 0; i < gossipPolls && p.Rule().requireKey; i++ {
+		time.Sleep(gossipPollInterval)
 	}
-	who.Protocol = first[0]
-	if err = p.Rule().Check(who); err != nil {
+	caller.Protocol = first[0]
+	if err = p.Rule().Check(caller); err != nil {
 		p.warn("tls: the server port refused plain text", "from", c.RemoteAddr(), "reason", err)
 	}
-	return c, who, err
+	return c, caller, err
 }
 
 // serverConfig lets every handshake succeed. acceptTLS judges the caller
@@ -105,22 +105,22 @@ func (p *Policy) acceptTLS(s session) (Caller, error) {
 	if err != nil {
 		return Caller{}, err
 	}
-	who := Caller{Protocol: hello[0], tls: true}
-	who.presented = presented{chain: s.ConnectionState().PeerCertificates, usage: x509.ExtKeyUsageClientAuth}
-	var answer proof
-	if k, ok := b.keyOf(byCaller, proof(hello[1:]), slices.Concat(p.lan.Keys(), p.wan.Keys())); ok {
-		who.key, answer = k, b.prove(byServer, k)
+	caller := Caller{Protocol: hello[0], tls: true}
+	caller.presented = peerChain{chain: s.ConnectionState().PeerCertificates, usage: x509.ExtKeyUsageClientAuth}
+	var serverProof proof
+	if k, ok := b.keyOf(callerLabel, proof(hello[1:]), slices.Concat(p.lan.Keys(), p.wan.Keys())); ok {
+		caller.key, serverProof = k, b.prove(serverLabel, k)
 	}
-	p.assess(&who)
+	p.assess(&caller)
 	rule := p.Rule()
-	who.Foreign = rule.isForeign(who)
-	if err := rule.Check(who); err != nil {
-		text := []byte(err.Error())
-		_, _ = s.Write(wire.AppendFrame(answer[:], text[:min(len(text), maxRefusal)])) // it is refused either way
-		return who, err
+	caller.Foreign = rule.isForeign(caller)
+	if err := rule.Check(caller); err != nil {
+		reason := []byte(err.Error())
+		_, _ = s.Write(wire.AppendFrame(serverProof[:], reason[:min(len(reason), maxRejection)])) // it is refused either way
+		return caller, err
 	}
-	_, err = s.Write(wire.AppendFrame(answer[:], nil))
-	return who, err
+	_, err = s.Write(wire.AppendFrame(serverProof[:], nil))
+	return caller, err
 }
 
 // session is a TLS connection between two agents.

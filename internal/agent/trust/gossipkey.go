@@ -48,8 +48,8 @@ type proof [sha256.Size]byte
 
 // The two ends have different proofs, so that neither can echo the other's.
 const (
-	byCaller = "praetor server port 1: caller"
-	byServer = "praetor server port 1: server"
+	callerLabel = "praetor server port 1: caller"
+	serverLabel = "praetor server port 1: server"
 )
 
 // binding is a secret that only the two ends of one TLS session know.
@@ -62,14 +62,14 @@ func bindingOf(c *tls.Conn) (binding, error) {
 
 // prove returns the proof of one end. The inner HMAC derives a key that serves
 // for nothing else.
-func (b binding) prove(end string, k keyring.Key) proof {
-	return proof(mac(mac([]byte(end), []byte(k.Encode())), b))
+func (b binding) prove(label string, k keyring.Key) proof {
+	return proof(mac(mac([]byte(label), []byte(k.Encode())), b))
 }
 
 // keyOf returns the key with which a proof was made, if it is one of keys.
-func (b binding) keyOf(end string, got proof, keys []keyring.Key) (keyring.Key, bool) {
+func (b binding) keyOf(label string, got proof, keys []keyring.Key) (keyring.Key, bool) {
 	for _, k := range keys {
-		if want := b.prove(end, k); hmac.Equal(got[:], want[:]) {
+		if want := b.prove(label, k); hmac.Equal(got[:], want[:]) {
 			return k, true
 		}
 	}

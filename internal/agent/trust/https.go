@@ -16,16 +16,16 @@ import (
 // connection gets the settings of the latest reload. [Policy.Run] closes it, with
 // its streams and blocking queries, once its client would no longer be admitted.
 func (p *Policy) HTTPS(l net.Listener) net.Listener {
-	l = wrapping{l, func(c net.Conn) net.Conn { return &lingering{watched: p.open.wrap(c)} }}
+	l = wrappingListener{l, func(c net.Conn) net.Conn { return &lingeringConn{watchedConn: p.open.wrap(c)} }}
 	return tls.NewListener(l, &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		s := p.current.Load()
 		c := &tls.Config{
 			Certificates: s.https.own, NextProtos: []string{"h2", "http/1.1"},
 			MinVersion: s.HTTPS.MinVersion, CipherSuites: s.HTTPS.Ciphers,
 			VerifyConnection: func(state tls.ConnectionState) error { // runs after the usual checks
-				conn := hello.Conn.(*lingering)
+				conn := hello.Conn.(*lingeringConn)
 				conn.admitted.Store(true)
-				client := presented{chain: state.PeerCertificates, usage: x509.ExtKeyUsageClientAuth}
+				client := peerChain{chain: state.PeerCertificates, usage: x509.ExtKeyUsageClientAuth}
 				conn.watch(func(Rule) error {
 					if s := p.current.Load(); s.HTTPS.VerifyIncoming {
 						return client.verify(&s.https)
@@ -43,40 +43,40 @@ func (p *Policy) HTTPS(l net.Listener) net.Listener {
 	}})
 }
 
-// lingering is a connection that stays open for a moment after a failed
+// lingeringConn is a connection that stays open for a moment after a failed
 // handshake. Closing it with unread data would reset it, and the client would
 // report the reset instead of the reason.
-type lingering struct {
-	*watched
+type lingeringConn struct {
+	*watchedConn
 	admitted atomic.Bool
 }
 
 // Close implements net.Conn.
-func (c *lingering) Close() error {
+func (c *lingeringConn) Close() error {
 	if c.admitted.Load() {
-		return c.watched.Close()
+		return c.watchedConn.Close()
 	}
 	c.SetReadDeadline(time.Now().Add(time.Second))
 	go func() {
 		_, _ = io.Copy(io.Discard, c.Conn) // until the client closes, or the deadline
-		c.watched.Close()
+		c.watchedConn.Close()
 	}()
 	return nil
 }
 
 // HTTP returns l, but logs when a client speaks TLS to it.
 func (p *Policy) HTTP(l net.Listener) net.Listener {
-	return wrapping{l, func(c net.Conn) net.Conn { return &plainConn{Conn: c, policy: p} }}
+	return wrappingListener{l, func(c net.Conn) net.Conn { return &plainConn{Conn: c, policy: p} }}
 }
 
-// wrapping is a listener that wraps each connection.
-type wrapping struct {
+// wrappingListener is a listener that wraps each connection.
+type wrappingListener struct {
 	net.Listener
 	wrap func(net.Conn) net.Conn
 }
 
 // Accept implements net.Listener.
-func (l wrapping) Accept() (net.Conn, error) {
+func (l wrappingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
@@ -86,16 +86,16 @@ func (l wrapping) Accept() (net.Conn, error) {
 
 type plainConn struct {
 	net.Conn
-	policy *Policy
-	begun  bool
+	policy  *Policy
+	started bool
 }
 
 // Read implements net.Conn. It fails for a TLS handshake. The HTTP server then
 // answers 400 at once, and does not wait for the end of a line.
 func (c *plainConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if !c.begun && n > 0 {
-		c.begun = true
+	if !c.started && n > 0 {
+		c.started = true
 		if b[0] == tlsRecord {
 			c.policy.warn("tls: a client speaks HTTPS to the port for plain HTTP; HTTPS is on ports.https", "from", c.RemoteAddr())
 			return 0, errors.New("TLS on the port for plain HTTP")
@@ -113,9 +113,9 @@ type errorLog struct{ *Policy }
 // Write implements io.Writer.
 func (l errorLog) Write(b []byte) (int, error) {
 	line := strings.TrimSpace(string(b))
-	rest, handshake := strings.CutPrefix(line, "http: TLS handshake error from ")
+	rest, isHandshake := strings.CutPrefix(line, "http: TLS handshake error from ")
 	switch from, reason, _ := strings.Cut(rest, ": "); {
-	case !handshake:
+	case !isHandshake:
 		l.log.Warn(line)
 	case reason != "EOF": // a TCP check
 		l.warn("tls: a handshake on the HTTPS port failed", "from", from, "reason", reason)

@@ -36,24 +36,24 @@ type Policy struct {
 // settings are the TLS settings with the contents of their files.
 type settings struct {
 	config.TLS
-	https, rpc files
+	https, rpc portCerts
 	digest     [sha256.Size]byte // of all that affects a connection to a server
 }
 
-// files has the certificates for one port.
-type files struct {
-	cas   []*x509.Certificate
-	pool  *x509.CertPool    // of cas
-	own   []tls.Certificate // one or none
-	chain pki.Chain         // of own
-	flaw  error             // why others would reject own, as of the time when it was read
+// portCerts has the certificates for one port.
+type portCerts struct {
+	cas    []*x509.Certificate
+	pool   *x509.CertPool    // of cas
+	own    []tls.Certificate // one or none
+	chain  pki.Chain         // of own
+	ownErr error             // why others would reject own, as of the time when it was read
 }
 
 // New reads the certificates of an agent. It returns an error if the agent
 // cannot enforce what the configuration asks for.
 func New(cfg *config.Config, lan, wan Pool, log *slog.Logger) (*Policy, error) {
 	p := &Policy{cfg: cfg, lan: lan, wan: wan, log: log, warnings: map[string]*limit.Warning{}}
-	p.open.conns = map[*watched]struct{}{}
+	p.open.conns = map[*watchedConn]struct{}{}
 	t := cfg.TLS
 	err := p.Reload(t)
 	if err != nil && !t.RPC.VerifyIncoming && !t.VerifyOutgoing && !t.AutoEncrypt && !t.ForChecks && len(cfg.HTTPSListen()) == 0 {
@@ -67,20 +67,20 @@ func New(cfg *config.Config, lan, wan Pool, log *slog.Logger) (*Policy, error) {
 // ones are checked against them. After an error, nothing has changed.
 func (p *Policy) Reload(t config.TLS) (err error) {
 	s := &settings{TLS: t}
-	if s.rpc, err = readFiles(t.RPC); err != nil {
+	if s.rpc, err = loadPortCerts(t.RPC); err != nil {
 		return err
 	}
 	if len(p.cfg.HTTPSListen()) > 0 {
-		if s.https, err = readFiles(t.HTTPS); err != nil {
+		if s.https, err = loadPortCerts(t.HTTPS); err != nil {
 			return err
 		}
 	}
-	if err := p.enforceable(s); err != nil {
+	if err := p.checkEnforceable(s); err != nil {
 		return err
 	}
-	p.findFlaws(s, time.Now())
+	p.verifyOwnCerts(s, time.Now())
 	if old := p.current.Load(); old != nil {
-		if err := cmp.Or(s.rpc.worseThan(old.rpc, t.RPC), s.https.worseThan(old.https, t.HTTPS)); err != nil {
+		if err := cmp.Or(s.rpc.checkRegression(old.rpc, t.RPC), s.https.checkRegression(old.https, t.HTTPS)); err != nil {
 			return err
 		}
 	}
@@ -91,40 +91,40 @@ func (p *Policy) Reload(t config.TLS) (err error) {
 	}
 	h.Sum(s.digest[:0])
 	p.current.Store(s)
-	p.warnOfSettings(s)
-	p.warnOfExpiry(time.Now())
+	p.warnAboutSettings(s)
+	p.warnAboutExpiry(time.Now())
 	return nil
 }
 
-// findFlaws checks the agent's own certificates as the other end would. For the
+// verifyOwnCerts checks the agent's own certificates as the other end would. For the
 // server port it assumes that the others have the same CAs. Callers of the HTTPS
 // port may trust any CA, so there it checks only the dates.
-func (p *Policy) findFlaws(s *settings, now time.Time) {
+func (p *Policy) verifyOwnCerts(s *settings, now time.Time) {
 	if f := &s.rpc; f.own != nil && f.cas != nil {
 		switch server := p.cfg.Server.Enabled; {
 		case server && s.RPC.VerifyIncoming:
-			f.flaw = pki.VerifyAgent(f.chain, f.pool, now)
+			f.ownErr = pki.VerifyAgent(f.chain, f.pool, now)
 		case server:
-			f.flaw = pki.Verify(f.chain, f.pool, x509.ExtKeyUsageServerAuth, now)
+			f.ownErr = pki.Verify(f.chain, f.pool, x509.ExtKeyUsageServerAuth, now)
 		case s.VerifyOutgoing:
-			f.flaw = pki.Verify(f.chain, f.pool, x509.ExtKeyUsageClientAuth, now)
+			f.ownErr = pki.Verify(f.chain, f.pool, x509.ExtKeyUsageClientAuth, now)
 		}
 	}
 	if f := &s.https; f.own != nil {
-		f.flaw = pki.Verify(f.chain, pki.Pool(f.chain[0]), x509.ExtKeyUsageAny, now)
+		f.ownErr = pki.Verify(f.chain, pki.Pool(f.chain[0]), x509.ExtKeyUsageAny, now)
 	}
 }
 
-// worseThan returns an error if f has a flaw and old had none. An agent that was
+// checkRegression returns an error if f has a flaw and old had none. An agent that was
 // started with a flaw may work nevertheless, and must be able to reload.
-func (f files) worseThan(old files, c config.TLSPort) error {
-	if f.flaw == nil || old.flaw != nil {
+func (f portCerts) checkRegression(old portCerts, c config.TLSPort) error {
+	if f.ownErr == nil || old.ownErr != nil {
 		return nil
 	}
-	return fmt.Errorf("tls: others would reject the certificate %s: %w; replace it, or add its CA to ca_file", c.CertFile, f.flaw)
+	return fmt.Errorf("tls: others would reject the certificate %s: %w; replace it, or add its CA to ca_file", c.CertFile, f.ownErr)
 }
 
-func readFiles(c config.TLSPort) (f files, err error) {
+func loadPortCerts(c config.TLSPort) (f portCerts, err error) {
 	if f.cas, err = pki.ReadCAs(c.CAFile, c.CAPath); err != nil {
 		return f, fmt.Errorf("tls: ca_file or ca_path: %w", err)
 	}
@@ -139,9 +139,9 @@ func readFiles(c config.TLSPort) (f files, err error) {
 	return f, nil
 }
 
-// enforceable makes the checks that package config cannot make, because they
+// checkEnforceable makes the checks that package config cannot make, because they
 // need the files or the keyring.
-func (p *Policy) enforceable(s *settings) error {
+func (p *Policy) checkEnforceable(s *settings) error {
 	server := p.cfg.Server.Enabled
 	switch {
 	case len(p.cfg.HTTPSListen()) > 0 && s.https.own == nil:

@@ -9,36 +9,36 @@ import (
 	"praetor/internal/agent/pki"
 )
 
-// expiryEvery is how often Run warns of certificates that expire.
-const expiryEvery = 12 * time.Hour
+// expiryCheckInterval is how often Run warns of certificates that expire.
+const expiryCheckInterval = 12 * time.Hour
 
 // Run closes connections that are no longer trusted, logs what is in force, at
 // once and after each change, and warns of certificates that expire, until ctx ends.
 func (p *Policy) Run(ctx context.Context) {
-	review, expiry := time.Tick(reviewEvery), time.Tick(expiryEvery)
-	var said []any
+	review, expiry := time.Tick(recheckInterval), time.Tick(expiryCheckInterval)
+	var logged []any
 	for {
-		if now := p.inForce(); !slices.Equal(now, said) {
-			p.log.Info("tls: in force", now...)
-			said = now
+		if attrs := p.effectiveSettings(); !slices.Equal(attrs, logged) {
+			p.log.Info("tls: in force", attrs...)
+			logged = attrs
 		}
 		select {
 		case <-review:
-			p.review()
-		case now := <-expiry:
-			p.warnOfExpiry(now)
+			p.recheckConns()
+		case attrs := <-expiry:
+			p.warnAboutExpiry(attrs)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// inForce returns the attributes of the line that Run logs.
-func (p *Policy) inForce() []any {
+// effectiveSettings returns the attributes of the line that Run logs.
+func (p *Policy) effectiveSettings() []any {
 	s := p.current.Load()
-	line := []any{"to_servers", p.outgoing(s)}
+	line := []any{"to_servers", p.describeOutgoing(s)}
 	if p.cfg.Server.Enabled {
-		line = append(line, "server_port", p.incoming())
+		line = append(line, "server_port", p.describeIncoming())
 	}
 	switch {
 	case s.https.own == nil:
@@ -54,7 +54,7 @@ func (p *Policy) inForce() []any {
 	return line
 }
 
-func (p *Policy) outgoing(s *settings) string {
+func (p *Policy) describeOutgoing(s *settings) string {
 	switch {
 	case s.VerifyServerName:
 		return "TLS, checks CA and name"
@@ -68,13 +68,13 @@ func (p *Policy) outgoing(s *settings) string {
 	return "TLS, checks the gossip key"
 }
 
-func (p *Policy) incoming() string {
+func (p *Policy) describeIncoming() string {
 	switch r := p.Rule(); {
-	case r.orKey:
+	case r.allowKeyInstead:
 		return "needs a certificate, or from clients the gossip key"
-	case r.certificate:
+	case r.requireCert:
 		return "needs a certificate"
-	case r.key:
+	case r.requireKey:
 		return "needs the gossip key"
 	}
 	return "open to all: " + p.whyOpen()
@@ -87,19 +87,19 @@ func (p *Policy) Expiry() (own, ca time.Time) {
 	return slices.Concat(s.rpc.chain, s.https.chain).Expiry(), pki.Chain(slices.Concat(s.rpc.cas, s.https.cas)).Expiry()
 }
 
-func (p *Policy) warnOfExpiry(now time.Time) {
+func (p *Policy) warnAboutExpiry(now time.Time) {
 	s := p.current.Load()
-	said := map[string]bool{} // both ports usually have the same files
+	logged := map[string]bool{} // both ports usually have the same files
 	for _, c := range slices.Concat(s.rpc.chain, s.https.chain, s.rpc.cas, s.https.cas) {
-		if err := pki.Due(c, now); err != nil && !said[err.Error()] {
-			said[err.Error()] = true
+		if err := pki.CheckExpiry(c, now); err != nil && !logged[err.Error()] {
+			logged[err.Error()] = true
 			p.log.Warn("tls: replace a certificate and reload", "reason", err)
 		}
 	}
 }
 
-// warnOfSettings logs what is allowed, but probably not meant.
-func (p *Policy) warnOfSettings(s *settings) {
+// warnAboutSettings logs what is allowed, but probably not meant.
+func (p *Policy) warnAboutSettings(s *settings) {
 	if s.VerifyOutgoing && s.rpc.own != nil {
 		if err := pki.VerifyAgent(s.rpc.chain, s.rpc.pool, time.Now()); err != nil {
 			p.log.Warn("tls: other agents may refuse this agent's certificate", "file", s.RPC.CertFile, "reason", err)

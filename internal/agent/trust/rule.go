@@ -18,27 +18,27 @@ type Caller struct {
 	// What it has proved in the handshake.
 	tls       bool
 	key       keyring.Key // zero: none
-	presented presented
+	presented peerChain
 
 	// What that is worth now; see Policy.assess.
 	lanKey, wanKey bool  // it has proved a key of that pool
-	certificate    error // why it has no certificate from the CA
-	serverName     error // why its certificate is not that of a server of this datacenter
+	certErr        error // why it has no certificate from the CA
+	nameErr        error // why its certificate is not that of a server of this datacenter
 	anyServer      bool  // its certificate is that of a server of some datacenter
 }
 
 // assess evaluates a caller's proofs against the present keys, CAs and time.
-func (p *Policy) assess(who *Caller) {
-	if !who.tls {
+func (p *Policy) assess(caller *Caller) {
+	if !caller.tls {
 		return
 	}
-	who.lanKey, who.wanKey = slices.Contains(p.lan.Keys(), who.key), slices.Contains(p.wan.Keys(), who.key)
-	if who.certificate = who.presented.verify(&p.current.Load().rpc); who.certificate != nil {
+	caller.lanKey, caller.wanKey = slices.Contains(p.lan.Keys(), caller.key), slices.Contains(p.wan.Keys(), caller.key)
+	if caller.certErr = caller.presented.verify(&p.current.Load().rpc); caller.certErr != nil {
 		return
 	}
-	leaf := who.presented.chain[0]
-	who.serverName = leaf.VerifyHostname(p.serverName())
-	who.anyServer = who.serverName == nil || slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
+	leaf := caller.presented.chain[0]
+	caller.nameErr = leaf.VerifyHostname(p.serverName())
+	caller.anyServer = caller.nameErr == nil || slices.ContainsFunc(leaf.DNSNames, func(name string) bool {
 		labels := strings.Split(name, ".")
 		return len(labels) > 2 && strings.EqualFold(name, pki.ServerName(labels[1], p.cfg.DNS.Domain))
 	})
@@ -52,10 +52,10 @@ const Bindings = 'B'
 
 // Rule says whom the server port admits. The zero value admits everybody.
 type Rule struct {
-	certificate bool // callers need one
-	serverName  bool // for Raft, it must be a server's
-	orKey       bool // for requests, the gossip key will do instead
-	key         bool // callers need the gossip key
+	requireCert       bool // callers need one
+	requireServerName bool // for Raft, it must be a server's
+	allowKeyInstead   bool // for requests, the gossip key will do instead
+	requireKey        bool // callers need the gossip key
 }
 
 // Rule returns the rule that is in force now. It changes with a reload, and
@@ -65,11 +65,11 @@ func (p *Policy) Rule() Rule {
 	serverName := s.VerifyServerName || p.peersDemand(demandsName)
 	switch {
 	case s.RPC.VerifyIncoming:
-		return Rule{certificate: true, serverName: serverName, orKey: s.AutoEncrypt}
+		return Rule{requireCert: true, requireServerName: serverName, allowKeyInstead: s.AutoEncrypt}
 	case p.peersDemand(demandsCertificate) && len(s.rpc.cas) > 0:
-		return Rule{certificate: true, serverName: serverName, orKey: s.AutoEncrypt || p.peersDemand(acceptsKeyInstead)}
+		return Rule{requireCert: true, requireServerName: serverName, allowKeyInstead: s.AutoEncrypt || p.peersDemand(acceptsKeyInstead)}
 	}
-	return Rule{key: p.whyOpen() == ""}
+	return Rule{requireKey: p.whyOpen() == ""}
 }
 
 // whyOpen returns why the server cannot demand the gossip key, or "" if it can.
@@ -91,23 +91,23 @@ func (p *Policy) whyOpen() string {
 
 // Check returns why a caller is refused, or nil.
 func (r Rule) Check(c Caller) error {
-	raft := c.Protocol == Raft
+	isRaft := c.Protocol == Raft
 	switch {
-	case r.key && !c.tls:
+	case r.requireKey && !c.tls:
 		return errors.New("the caller speaks plain text, and the server takes only TLS from agents with the gossip key")
-	case r.key && !c.lanKey && (raft || !c.wanKey):
+	case r.requireKey && !c.lanKey && (isRaft || !c.wanKey):
 		return errors.New("the caller has none of the server's gossip keys")
-	case !r.certificate:
+	case !r.requireCert:
 		return nil
 	case !c.tls:
 		return errors.New("the caller speaks plain text, and the server has verify_incoming: the caller needs verify_outgoing and a certificate")
-	case r.orKey && c.lanKey && !raft && c.Protocol != Bindings:
+	case r.allowKeyInstead && c.lanKey && !isRaft && c.Protocol != Bindings:
 		return nil
-	case c.certificate != nil:
-		return fmt.Errorf("the server has verify_incoming, so the caller needs a cert_file from the server's CA: %w", c.certificate)
-	case raft && r.serverName && c.serverName != nil:
-		return fmt.Errorf("only a server of this datacenter may speak Raft: %w", c.serverName)
-	case c.Protocol == Bindings && r.serverName && !c.anyServer:
+	case c.certErr != nil:
+		return fmt.Errorf("the server has verify_incoming, so the caller needs a cert_file from the server's CA: %w", c.certErr)
+	case isRaft && r.requireServerName && c.nameErr != nil:
+		return fmt.Errorf("only a server of this datacenter may speak Raft: %w", c.nameErr)
+	case c.Protocol == Bindings && r.requireServerName && !c.anyServer:
 		return errors.New("only a server may exchange the bindings of datacenters")
 	}
 	return nil
@@ -115,8 +115,8 @@ func (r Rule) Check(c Caller) error {
 
 // isForeign returns Caller.Foreign. The name in a certificate counts only if names are verified.
 func (r Rule) isForeign(c Caller) bool {
-	if r.serverName && c.anyServer {
-		return c.serverName != nil
+	if r.requireServerName && c.anyServer {
+		return c.nameErr != nil
 	}
 	return c.wanKey && !c.lanKey
 }

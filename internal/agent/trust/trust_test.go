@@ -29,13 +29,13 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// certificates writes a CA and some certificates, each with its key in one file.
-func certificates(t testing.TB) (dir string) {
+// writeCertificates writes a CA and some certificates, each with its key in one file.
+func writeCertificates(t testing.TB) (dir string) {
 	dir = t.TempDir()
 	r := pki.Request{Name: "CA", Lifetime: 24 * time.Hour}
 	ca, other := must(pki.NewCA(r)), must(pki.NewCA(r))
-	issue := func(ca *tls.Certificate, name string, life time.Duration) *tls.Certificate {
-		return must(pki.Issue(ca, pki.Request{Name: name + ".consul", Lifetime: life}))
+	issue := func(ca *tls.Certificate, name string, lifetime time.Duration) *tls.Certificate {
+		return must(pki.Issue(ca, pki.Request{Name: name + ".consul", Lifetime: lifetime}))
 	}
 	for name, c := range map[string]*tls.Certificate{
 		"ca": ca, "other": other, "server": issue(ca, "server.dc1", r.Lifetime), "client": issue(ca, "client.dc1", r.Lifetime),
@@ -51,7 +51,7 @@ func certificates(t testing.TB) (dir string) {
 
 var serverAddr = netip.MustParseAddrPort("127.0.0.1:8300")
 
-// agent returns the policy that the words describe:
+// newTestPolicy returns the policy that the words describe:
 //
 //	lan=ab, wan=ab   the keys of a pool, one letter each, the primary first
 //	cert=, ca=NAME   one of those that certificates has written
@@ -60,18 +60,18 @@ var serverAddr = netip.MustParseAddrPort("127.0.0.1:8300")
 //	old, dead        the only other member has no Tag; it has failed
 //	peer=kc          the other member's TagDemands
 //	server           this agent checks its own certificate as a server does
-func agent(dir, words string) (*Policy, error) {
-	w := map[string]string{}
-	for word := range strings.FieldsSeq(words) {
+func newTestPolicy(dir, spec string) (*Policy, error) {
+	opts := map[string]string{}
+	for word := range strings.FieldsSeq(spec) {
 		k, v, _ := strings.Cut(word, "=")
-		w[k] = v
+		opts[k] = v
 	}
-	has := func(k string) bool { _, ok := w[k]; return ok }
+	has := func(k string) bool { _, ok := opts[k]; return ok }
 	c := &config.Config{TLS: config.TLS{VerifyOutgoing: has("out") || has("name"), VerifyServerName: has("name"), AutoEncrypt: has("auto")}}
 	c.Node.Datacenter, c.DNS.Domain, c.Encrypt.Incoming, c.Server.Enabled = "dc1", "consul.", !has("lax"), has("server")
-	c.TLS.RPC = config.TLSPort{CAFile: filepath.Join(dir, cmp.Or(w["ca"], "ca")), VerifyIncoming: has("in")}
+	c.TLS.RPC = config.TLSPort{CAFile: filepath.Join(dir, cmp.Or(opts["ca"], "ca")), VerifyIncoming: has("in")}
 	if has("cert") {
-		c.TLS.RPC.CertFile, c.TLS.RPC.KeyFile = filepath.Join(dir, w["cert"]), filepath.Join(dir, w["cert"])
+		c.TLS.RPC.CertFile, c.TLS.RPC.KeyFile = filepath.Join(dir, opts["cert"]), filepath.Join(dir, opts["cert"])
 	}
 	m := swim.Member{Addr: serverAddr, State: swim.Alive, Tags: map[string]string{"port": "8300", "dc": "dc2", Tag: "1"}}
 	if has("old") {
@@ -87,43 +87,43 @@ func agent(dir, words string) (*Policy, error) {
 		}
 		return Pool{func() []keyring.Key { return keys }, func() []swim.Member { return []swim.Member{m} }}
 	}
-	p, err := New(c, pool(w["lan"]), pool(w["wan"]), slog.New(slog.DiscardHandler))
+	p, err := New(c, pool(opts["lan"]), pool(opts["wan"]), slog.New(slog.DiscardHandler))
 	if err == nil {
-		p.SetPeerDemands(w["peer"])
+		p.SetPeerDemands(opts["peer"])
 	}
 	return p, err
 }
 
 // connect returns "TLS" or "plain" if both ends agree, and otherwise the
 // caller's error or else the server's. what is "request", "raft" or "wan".
-func connect(caller, server *Policy, what string) string {
+func connect(caller, server *Policy, kind string) string {
 	near, far := net.Pipe()
 	defer near.Close()
-	greet, protocol := caller.GreetLAN, byte('F')
-	if what == "raft" {
+	handshake, protocol := caller.HandshakeLAN, byte('F')
+	if kind == "raft" {
 		protocol = Raft
-	} else if what == "wan" {
-		greet = caller.GreetWAN
+	} else if kind == "wan" {
+		handshake = caller.HandshakeWAN
 	}
-	greeted := make(chan error)
+	callerErr := make(chan error)
 	go func() {
-		_, err := greet(near, serverAddr, protocol)
-		greeted <- err
+		_, err := handshake(near, serverAddr, protocol)
+		callerErr <- err
 	}()
-	_, who, err := server.Accept(far)
+	_, peer, err := server.Accept(far)
 	far.Close()
-	if err := cmp.Or(<-greeted, err); err != nil || who.Protocol != protocol {
+	if err := cmp.Or(<-callerErr, err); err != nil || peer.Protocol != protocol {
 		return fmt.Sprint("error: ", err)
 	}
-	return map[bool]string{true: "TLS", false: "plain"}[who.tls]
+	return map[bool]string{true: "TLS", false: "plain"}[peer.tls]
 }
 
-func TestWhoMayConnect(t *testing.T) {
+func TestConnectionAdmission(t *testing.T) {
 	const strict = "cert=server in name"
 	synctest.Test(t, func(t *testing.T) {
-		dir := certificates(t)
+		dir := writeCertificates(t)
 		time.Sleep(2 * time.Hour) // of the virtual clock: "brief" expires
-		for _, c := range []struct{ caller, server, what, want string }{
+		for _, c := range []struct{ caller, server, kind, want string }{
 			{"", "", "raft", "plain"},
 			{"lan=a", "lan=a", "raft", "TLS"},
 			{"lan=ba", "lan=ab", "raft", "TLS"}, // in the middle of a rotation
@@ -168,9 +168,9 @@ func TestWhoMayConnect(t *testing.T) {
 			{"name lan=a auto", strict + " lan=a auto", "raft", "no certificate was shown"},
 			{"name lan=b auto", strict + " lan=a auto", "request", "no certificate was shown"},
 		} {
-			got := connect(must(agent(dir, c.caller)), must(agent(dir, c.server)), c.what)
-			if refused := strings.Contains(c.want, " "); got != c.want && !(refused && strings.Contains(got, c.want)) {
-				t.Errorf("%s from %q to %q: got %q, want %q", c.what, c.caller, c.server, got, c.want)
+			got := connect(must(newTestPolicy(dir, c.caller)), must(newTestPolicy(dir, c.server)), c.kind)
+			if wantErr := strings.Contains(c.want, " "); got != c.want && !(wantErr && strings.Contains(got, c.want)) {
+				t.Errorf("%s from %q to %q: got %q, want %q", c.kind, c.caller, c.server, got, c.want)
 			}
 		}
 	})
@@ -178,13 +178,13 @@ func TestWhoMayConnect(t *testing.T) {
 
 // A proxy that ends TLS and begins it again passes the proofs on in vain. So
 // does a server that returns the caller's own.
-func TestAProofHoldsForOneEndOfOneSession(t *testing.T) {
+func TestProofIsBoundToSessionAndRole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := must(agent(certificates(t), "lan=a"))
+		p := must(newTestPolicy(writeCertificates(t), "lan=a"))
 		near, in := net.Pipe()
 		out, far := net.Pipe()
 		errs := make(chan error, 2)
-		go func() { _, err := p.GreetLAN(near, serverAddr, 'F'); errs <- err }()
+		go func() { _, err := p.HandshakeLAN(near, serverAddr, 'F'); errs <- err }()
 		must(in.Read(make([]byte, 1)))
 		toCaller, hello := tls.Server(in, p.serverConfig()), make([]byte, 1+len(proof{}))
 		must(io.ReadFull(toCaller, hello))
@@ -200,27 +200,27 @@ func TestAProofHoldsForOneEndOfOneSession(t *testing.T) {
 	})
 }
 
-func TestWhatCannotBeEnforcedStopsTheStart(t *testing.T) {
-	dir := certificates(t)
-	for words, want := range map[string]string{
+func TestNewRejectsUnenforceableSettings(t *testing.T) {
+	dir := writeCertificates(t)
+	for spec, want := range map[string]string{
 		"server name cert=client": "no agent would accept",
 		"auto":                    "needs a gossip key",
 		"out cert=missing":        "no such file",
 		"cert=missing":            "<nil>",
 	} {
-		if _, err := agent(dir, words); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%s: got %v, want %q", words, err, want)
+		if _, err := newTestPolicy(dir, spec); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %q", spec, err, want)
 		}
 	}
 }
 
-func TestARunningAgentWarnsOfExpiry(t *testing.T) {
+func TestRunWarnsAboutExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		p := must(agent(certificates(t), "cert=brief"))
+		p := must(newTestPolicy(writeCertificates(t), "cert=brief"))
 		p.log = slog.New(slog.NewTextHandler(&log, nil))
 		go p.Run(t.Context())
-		time.Sleep(expiryEvery)
+		time.Sleep(expiryCheckInterval)
 		synctest.Wait()
 		if got := log.String(); strings.Count(got, "in force") != 1 || strings.Count(got, "expired at") != 1 {
 			t.Error(got)
@@ -230,12 +230,12 @@ func TestARunningAgentWarnsOfExpiry(t *testing.T) {
 
 // Without key or certificate, no first bytes are admitted, outside of TLS or in it.
 func FuzzFirstBytes(f *testing.F) {
-	dir := certificates(f)
+	dir := writeCertificates(f)
 	for _, seed := range []string{"", "P", "T\x16\x03\x01\x00\x01\x01", "\x16\x03\x01", "GET / HTTP/1.1", "F" + strings.Repeat("\x00", 32)} {
 		f.Add([]byte(seed), false)
 		f.Add([]byte(seed), true)
 	}
-	servers := []*Policy{must(agent(dir, "lan=a")), must(agent(dir, "cert=server in"))}
+	servers := []*Policy{must(newTestPolicy(dir, "lan=a")), must(newTestPolicy(dir, "cert=server in"))}
 	f.Fuzz(func(t *testing.T, b []byte, inTLS bool) {
 		synctest.Test(t, func(t *testing.T) {
 			for _, p := range servers {
@@ -248,8 +248,8 @@ func FuzzFirstBytes(f *testing.F) {
 					near.Write(b)
 					io.Copy(io.Discard, near)
 				}()
-				if _, who, err := p.Accept(far); err == nil {
-					t.Errorf("admitted %+v", who)
+				if _, caller, err := p.Accept(far); err == nil {
+					t.Errorf("admitted %+v", caller)
 				}
 				far.Close()
 			}

@@ -12,14 +12,14 @@ import (
 	"praetor/swim/keyring"
 )
 
-// reviewEvery is how often open connections are checked again. One that fails two
+// recheckInterval is how often open connections are checked again. One that fails two
 // checks in a row is closed, so requests in flight have one interval to finish.
-const reviewEvery = 500 * time.Millisecond
+const recheckInterval = 500 * time.Millisecond
 
-// watched is a connection that stays open only while it would be admitted again.
-type watched struct {
+// watchedConn is a connection that stays open only while it would be admitted again.
+type watchedConn struct {
 	net.Conn
-	all *watchList
+	list *watchList
 
 	// Once the connection is on the list, only review uses these.
 	check   func(Rule) error
@@ -29,29 +29,29 @@ type watched struct {
 // watchList holds the admitted connections that are open.
 type watchList struct {
 	mu    sync.Mutex
-	conns map[*watched]struct{}
+	conns map[*watchedConn]struct{}
 }
 
 // wrap returns c, ready to be watched once it has been admitted.
-func (l *watchList) wrap(c net.Conn) *watched { return &watched{Conn: c, all: l} }
+func (l *watchList) wrap(c net.Conn) *watchedConn { return &watchedConn{Conn: c, list: l} }
 
 // watch has check repeated until the connection is closed.
-func (c *watched) watch(check func(Rule) error) {
-	c.all.mu.Lock()
-	defer c.all.mu.Unlock()
-	c.check, c.all.conns[c] = check, struct{}{}
+func (c *watchedConn) watch(check func(Rule) error) {
+	c.list.mu.Lock()
+	defer c.list.mu.Unlock()
+	c.check, c.list.conns[c] = check, struct{}{}
 }
 
 // Close implements net.Conn.
-func (c *watched) Close() error {
-	c.all.mu.Lock()
-	delete(c.all.conns, c)
-	c.all.mu.Unlock()
+func (c *watchedConn) Close() error {
+	c.list.mu.Lock()
+	delete(c.list.conns, c)
+	c.list.mu.Unlock()
 	return c.Conn.Close()
 }
 
-// review closes the connections whose other end is no longer trusted.
-func (p *Policy) review() {
+// recheckConns closes the connections whose other end is no longer trusted.
+func (p *Policy) recheckConns() {
 	p.open.mu.Lock()
 	conns := slices.Collect(maps.Keys(p.open.conns))
 	p.open.mu.Unlock()
@@ -66,24 +66,24 @@ func (p *Policy) review() {
 	}
 }
 
-// presented is the chain that the other end of a connection has presented.
-type presented struct {
+// peerChain is the chain that the other end of a connection has presented.
+type peerChain struct {
 	chain pki.Chain
 	usage x509.ExtKeyUsage
 
 	// Verifying costs a signature check, so the last result is cached.
-	err   error
-	under *files
-	until time.Time // when a certificate next becomes valid or expires; zero: never
+	err       error
+	cachedFor *portCerts
+	until     time.Time // when a certificate next becomes valid or expires; zero: never
 }
 
 // verify returns an error unless the chain now leads to one of the CAs in f.
-func (c *presented) verify(f *files) error {
+func (c *peerChain) verify(f *portCerts) error {
 	now := time.Now()
-	if c.under == f && (c.until.IsZero() || now.Before(c.until)) {
+	if c.cachedFor == f && (c.until.IsZero() || now.Before(c.until)) {
 		return c.err
 	}
-	c.err, c.under, c.until = pki.Verify(c.chain, f.pool, c.usage, now), f, time.Time{}
+	c.err, c.cachedFor, c.until = pki.Verify(c.chain, f.pool, c.usage, now), f, time.Time{}
 	for _, cert := range slices.Concat(c.chain, f.cas) {
 		for _, t := range []time.Time{cert.NotBefore, cert.NotAfter} {
 			if !t.Before(now) && (c.until.IsZero() || t.Before(c.until)) {

@@ -17,12 +17,12 @@ import (
 
 // Each case makes a connection, and then changes one end. Only that end reviews its
 // connections, as if the other were controlled by a thief.
-func TestOpenConnectionsAreCheckedAgain(t *testing.T) {
+func TestOpenConnectionsAreRechecked(t *testing.T) {
 	const strict = "cert=server in name"
 	for _, c := range []struct {
-		caller, server string
-		end, becomes   string // "" lets an hour pass
-		closed         bool
+		caller, server      string
+		changedEnd, newSpec string // "" lets an hour pass
+		closed              bool
 	}{
 		{"lan=a", "lan=ab", "server", "lan=b", true},
 		{"lan=a", "lan=ab", "server", "lan=ba", false},
@@ -41,9 +41,9 @@ func TestOpenConnectionsAreCheckedAgain(t *testing.T) {
 		{"", "", "server", strict, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			dir := certificates(t)
-			caller, server := must(agent(dir, c.caller)), must(agent(dir, c.server))
-			p := map[string]*Policy{"caller": caller, "server": server}[c.end]
+			dir := writeCertificates(t)
+			caller, server := must(newTestPolicy(dir, c.caller)), must(newTestPolicy(dir, c.server))
+			p := map[string]*Policy{"caller": caller, "server": server}[c.changedEnd]
 			var state atomic.Pointer[Policy] // whose keys p has
 			state.Store(&Policy{lan: p.lan, wan: p.wan})
 			p.lan.Keys = func() []keyring.Key { return state.Load().lan.Keys() }
@@ -54,7 +54,7 @@ func TestOpenConnectionsAreCheckedAgain(t *testing.T) {
 			defer near.Close()
 			var closed atomic.Bool
 			go func() {
-				io.Copy(io.Discard, must(caller.GreetLAN(near, serverAddr, 'F')))
+				io.Copy(io.Discard, must(caller.HandshakeLAN(near, serverAddr, 'F')))
 				closed.Store(true)
 			}()
 			if _, _, err := server.Accept(far); err != nil {
@@ -63,8 +63,8 @@ func TestOpenConnectionsAreCheckedAgain(t *testing.T) {
 			if time.Sleep(time.Hour - time.Second); closed.Load() {
 				t.Errorf("%+v: closed too early", c)
 			}
-			if time.Sleep(time.Second); c.becomes != "" {
-				next := must(agent(dir, c.becomes))
+			if time.Sleep(time.Second); c.newSpec != "" {
+				next := must(newTestPolicy(dir, c.newSpec))
 				state.Store(next)
 				p.current.Store(next.current.Load())
 			}
@@ -77,7 +77,7 @@ func TestOpenConnectionsAreCheckedAgain(t *testing.T) {
 
 func TestReloadRejectsUnusableFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir := certificates(t)
+		dir := writeCertificates(t)
 		ca := must(os.ReadFile(filepath.Join(dir, "ca")))
 		for name, length := range map[string]int{"cut": 200, "stub": 8} {
 			if err := os.WriteFile(filepath.Join(dir, name), fmt.Appendf(nil, "%s%s", ca, ca[:length]), 0o600); err != nil {
@@ -96,7 +96,7 @@ func TestReloadRejectsUnusableFiles(t *testing.T) {
 			{"foreign", "ca", "foreign", "<nil>"},
 			{"brief", "ca", "server", "<nil>"},
 		} {
-			p := must(agent(dir, "server in name cert="+c.start))
+			p := must(newTestPolicy(dir, "server in name cert="+c.start))
 			before := p.current.Load()
 			next := before.TLS
 			next.RPC.CAFile, next.RPC.CertFile, next.RPC.KeyFile = filepath.Join(dir, c.ca), filepath.Join(dir, c.cert), filepath.Join(dir, c.cert)

@@ -6,46 +6,46 @@ import (
 	"slices"
 )
 
-// clock are the functions of package time that read or wait for the clock.
-var clock = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
+// clockFuncs are the functions of package time that read or wait for the clock.
+var clockFuncs = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 
-// seeded are the names of math/rand/v2 that do not use the global generator.
-var seeded = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
+// seededRand are the names of math/rand/v2 that do not use the global generator.
+var seededRand = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
 
 // Calls checks that cores and the simulator read no clock, use no global
 // randomness and start no goroutine, that cores use no channels, and that no
 // test sleeps. Within a testing/synctest bubble sleep takes no time, so files
 // that import that package may.
 func Calls(s *Source) []Finding {
-	c := calls{Source: s, names: s.imports()}
+	c := callChecker{Source: s, importsByName: s.imports()}
 	if s.IsTest() {
-		ast.Inspect(s.AST, c.inTest)
-		return c.out
+		ast.Inspect(s.AST, c.visitTest)
+		return c.findings
 	}
 	if core := isCore(s.Dir()); core || isSimulated(s.Dir()) {
-		c.what = "core"
+		c.kind = "core"
 		if !core {
-			c.what = "simulator"
+			c.kind = "simulator"
 		}
-		ast.Inspect(s.AST, c.inCore)
+		ast.Inspect(s.AST, c.visitCore)
 	}
-	return c.out
+	return c.findings
 }
 
-// calls walks over one file.
-type calls struct {
+// callChecker walks over one file.
+type callChecker struct {
 	*Source
-	names map[string]string // imports
-	what  string            // "core" or "simulator"
-	out   []Finding
+	importsByName map[string]string // imports
+	kind          string            // "core" or "simulator"
+	findings      []Finding
 }
 
-func (c *calls) add(p token.Pos, remedy, rule string) {
-	c.out = append(c.out, c.found(p, remedy, "%s", rule))
+func (c *callChecker) add(p token.Pos, remedy, rule string) {
+	c.findings = append(c.findings, c.newFinding(p, remedy, "%s", rule))
 }
 
-// selects returns the package and the name if n is a name of a package.
-func (c *calls) selects(n ast.Node) (pkg, name string) {
+// resolveSelector returns the package and the name if n is a name of a package.
+func (c *callChecker) resolveSelector(n ast.Node) (pkg, name string) {
 	sel, ok := n.(*ast.SelectorExpr)
 	if !ok {
 		return "", ""
@@ -54,17 +54,17 @@ func (c *calls) selects(n ast.Node) (pkg, name string) {
 	if !ok {
 		return "", ""
 	}
-	return c.names[x.Name], sel.Sel.Name
+	return c.importsByName[x.Name], sel.Sel.Name
 }
 
-func (c *calls) inTest(n ast.Node) bool {
-	if pkg, name := c.selects(n); pkg == "time" && name == "Sleep" && !slices.Contains(c.importPaths(), "testing/synctest") {
+func (c *callChecker) visitTest(n ast.Node) bool {
+	if pkg, name := c.resolveSelector(n); pkg == "time" && name == "Sleep" && !slices.Contains(c.importPaths(), "testing/synctest") {
 		c.add(n.Pos(), "wait for an event, use a virtual clock, or testing/synctest", "test calls time.Sleep")
 	}
 	return true
 }
 
-func (c *calls) importPaths() []string {
+func (c *callChecker) importPaths() []string {
 	var out []string
 	for _, spec := range c.AST.Imports {
 		out = append(out, importPath(spec))
@@ -72,23 +72,23 @@ func (c *calls) importPaths() []string {
 	return out
 }
 
-func (c *calls) inCore(n ast.Node) bool {
-	switch pkg, name := c.selects(n); {
-	case pkg == "time" && slices.Contains(clock, name):
-		c.add(n.Pos(), "take now, a time.Duration, as an argument", c.what+" calls time."+name)
-	case pkg == "math/rand/v2" && !slices.Contains(seeded, name), pkg == "math/rand":
-		c.add(n.Pos(), "draw from a *rand.Rand that the caller passes in", c.what+" uses the global generator: rand."+name)
+func (c *callChecker) visitCore(n ast.Node) bool {
+	switch pkg, name := c.resolveSelector(n); {
+	case pkg == "time" && slices.Contains(clockFuncs, name):
+		c.add(n.Pos(), "take now, a time.Duration, as an argument", c.kind+" calls time."+name)
+	case pkg == "math/rand/v2" && !slices.Contains(seededRand, name), pkg == "math/rand":
+		c.add(n.Pos(), "draw from a *rand.Rand that the caller passes in", c.kind+" uses the global generator: rand."+name)
 	}
 	if g, ok := n.(*ast.GoStmt); ok {
-		c.add(g.Pos(), "let the driver own concurrency", c.what+" starts a goroutine")
+		c.add(g.Pos(), "let the driver own concurrency", c.kind+" starts a goroutine")
 	}
-	if c.what == "core" {
-		c.channels(n)
+	if c.kind == "core" {
+		c.checkChannels(n)
 	}
 	return true
 }
 
-func (c *calls) channels(n ast.Node) {
+func (c *callChecker) checkChannels(n ast.Node) {
 	const remedy = "return an effect, and let the driver do the waiting"
 	switch n := n.(type) {
 	case *ast.SelectStmt:

@@ -40,20 +40,20 @@ func isCore(dir string) bool { return slices.Contains(cores, dir) }
 // isSimulated reports whether the package runs in one goroutine under a
 // virtual clock, though it is no core.
 func isSimulated(dir string) bool {
-	return within(dir, "sim") && !isCore(dir) && !slices.Contains(aroundSimulator, dir)
+	return within(dir, "sim") && !isCore(dir) && !slices.Contains(simulatorRunners, dir)
 }
 
-// aroundSimulator are the packages that play many runs at once, in real time.
-var aroundSimulator = []string{"sim/search", "sim/shrink", "sim/command"}
+// simulatorRunners are the packages that play many runs at once, in real time.
+var simulatorRunners = []string{"sim/search", "sim/shrink", "sim/command"}
 
-// extra are the imports that the ranks do not allow but that are right.
-var extra = map[string][]string{
+// allowedImports are the imports that the ranks do not allow but that are right.
+var allowedImports = map[string][]string{
 	"sim/disk":        {"raft/wal"},          // it implements the log's disk
 	"swim/coordinate": {"internal/lib/wire"}, // which is as low as anything can be
 }
 
-// testExtra are those of tests.
-var testExtra = map[string][]string{
+// allowedTestImports are those of tests.
+var allowedTestImports = map[string][]string{
 	"raft/wal":            {"sim/disk"},    // a disk that crashes
 	"internal/consulsnap": {"api/archive"}, // around a state
 	"sim/story":           {"sim"},         // whose runs it draws
@@ -71,9 +71,9 @@ var thirdParty = []struct {
 	{"github.com/google/go-cmp", nil, []string{""}},
 }
 
-// effects are the standard packages that reach outside of the program or are
+// impure are the standard packages that reach outside of the program or are
 // different in each run. A core imports none of them.
-var effects = map[string]string{
+var impure = map[string]string{
 	"net":         "take addresses as strings or net/netip values, and let the edge do the talking",
 	"os":          "take a small interface, and let the edge open files",
 	"syscall":     "let the edge do it",
@@ -94,8 +94,8 @@ func withinAny(dir string, names []string) bool {
 	return slices.ContainsFunc(names, func(n string) bool { return within(dir, n) })
 }
 
-// group returns the name in ranks that a package belongs to, or "".
-func group(dir string) string {
+// layerKey returns the name in ranks that a package belongs to, or "".
+func layerKey(dir string) string {
 	for dir != "." && dir != "" {
 		if _, ok := ranks[dir]; ok {
 			return dir
@@ -107,33 +107,33 @@ func group(dir string) string {
 
 // Imports checks that every import of a file points down. Tests may also import
 // internal/dev/script, internal/dev/testdepth, go-cmp, what is beneath their own
-// folder, and the few in testExtra.
+// folder, and the few in allowedTestImports.
 func Imports(s *Source) []Finding {
 	var out []Finding
 	for _, spec := range s.AST.Imports {
 		p := importPath(spec)
 		var remedy, rule string
-		if own, ok := strings.CutPrefix(p, module+"/"); ok {
-			rule, remedy = checkOwn(s, own)
+		if dir, ok := strings.CutPrefix(p, module+"/"); ok {
+			rule, remedy = checkModuleImport(s, dir)
 		} else {
-			rule, remedy = checkForeign(s, p)
+			rule, remedy = checkExternalImport(s, p)
 		}
 		if rule != "" {
-			out = append(out, s.found(spec.Pos(), remedy, "%s", rule))
+			out = append(out, s.newFinding(spec.Pos(), remedy, "%s", rule))
 		}
 	}
 	return out
 }
 
-// checkOwn checks the import of a package of the module. No rule is broken if
+// checkModuleImport checks the import of a package of the module. No rule is broken if
 // it returns "".
-func checkOwn(s *Source, to string) (rule, remedy string) {
+func checkModuleImport(s *Source, to string) (rule, remedy string) {
 	from := s.Dir()
-	a, b := group(from), group(to)
+	a, b := layerKey(from), layerKey(to)
 	switch {
-	case slices.Contains(extra[from], to):
+	case slices.Contains(allowedImports[from], to):
 		return "", ""
-	case s.IsTest() && (to == "internal/dev/script" || to == "internal/dev/testdepth" || within(to, from) || slices.Contains(testExtra[from], to)):
+	case s.IsTest() && (to == "internal/dev/script" || to == "internal/dev/testdepth" || within(to, from) || slices.Contains(allowedTestImports[from], to)):
 		return "", ""
 	case a == "" || b == "":
 		return "package " + from + " imports " + to + ", and one of them has no place in the layout",
@@ -149,8 +149,8 @@ func checkOwn(s *Source, to string) (rule, remedy string) {
 	return "", ""
 }
 
-// checkForeign checks the import of a standard or third-party package.
-func checkForeign(s *Source, p string) (rule, remedy string) {
+// checkExternalImport checks the import of a standard or third-party package.
+func checkExternalImport(s *Source, p string) (rule, remedy string) {
 	if first, _, _ := strings.Cut(p, "/"); strings.Contains(first, ".") {
 		return checkThirdParty(s, p)
 	}
@@ -159,7 +159,7 @@ func checkForeign(s *Source, p string) (rule, remedy string) {
 	}
 	for _, e := range []string{"net", "os", "syscall", "crypto/rand", "math/rand"} {
 		if within(p, e) {
-			return "core imports " + p, effects[e]
+			return "core imports " + p, impure[e]
 		}
 	}
 	return "", ""

@@ -11,14 +11,14 @@ import (
 	"praetor/internal/dev/testdepth"
 )
 
-func TestTheModuleKeepsItsRules(t *testing.T) {
+func TestModuleHasNoFindings(t *testing.T) {
 	testdepth.SkipIfShort(t, "it type-checks the module, which can run the go command")
 	const root = "../../.."
 	sources, err := Load(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	findings, err := Folders(root)
+	findings, err := TopLevelDirs(root)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,13 +64,13 @@ func TestRules(t *testing.T) {
 				if !ok {
 					t.Fatalf("malformed: %.40q", part)
 				}
-				compare(t, name, src)
+				checkWants(t, name, src)
 			}
 		})
 	}
 }
 
-func compare(t *testing.T, name, src string) {
+func checkWants(t *testing.T, name, src string) {
 	t.Helper()
 	var wants []string
 	for i, line := range strings.Split(src, "\n") {
@@ -112,23 +112,23 @@ func TestLengths(t *testing.T) {
 	}
 }
 
-func TestMarksOfUnfinishedWork(t *testing.T) {
-	for _, mark := range []string{"TO" + "DO", "FIX" + "ME", "XX" + "X"} {
-		src := "// Package kv is one.\npackage kv\n\n// " + mark + ": more\n"
-		if got := check(t, "kv/x.go", src); len(got) != 1 || got[0] != "4: comment says "+mark {
-			t.Errorf("%s: got %q", mark, got)
+func TestUnfinishedWorkMarkers(t *testing.T) {
+	for _, marker := range []string{"TO" + "DO", "FIX" + "ME", "XX" + "X"} {
+		src := "// Package kv is one.\npackage kv\n\n// " + marker + ": more\n"
+		if got := check(t, "kv/x.go", src); len(got) != 1 || got[0] != "4: comment says "+marker {
+			t.Errorf("%s: got %q", marker, got)
 		}
 	}
 }
 
-func TestFolders(t *testing.T) {
+func TestTopLevelDirs(t *testing.T) {
 	root := t.TempDir()
 	for _, name := range []string{"raft", ".git", "utils"} {
 		if err := os.Mkdir(filepath.Join(root, name), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
-	got, err := Folders(root)
+	got, err := TopLevelDirs(root)
 	if err != nil || len(got) != 1 || got[0].File != "utils" {
 		t.Errorf("got %v, %v; want one finding for utils", got, err)
 	}

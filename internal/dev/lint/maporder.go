@@ -41,9 +41,9 @@ func MapOrder(sources []*Source) []Finding {
 		}
 		l.Import(module + "/" + dir)
 		for _, s := range l.files[dir] {
-			m := mapLoops{Source: s, info: l.info[dir], names: s.imports(), sorted: make(map[ast.Expr]bool)}
+			m := mapChecker{Source: s, info: l.info[dir], importsByName: s.imports(), sorted: make(map[ast.Expr]bool)}
 			ast.Inspect(s.AST, m.visit)
-			out = append(out, m.out...)
+			out = append(out, m.findings...)
 		}
 	}
 	return out
@@ -63,9 +63,9 @@ func (l *loader) Import(p string) (*types.Package, error) {
 	if pkg := l.done[p]; pkg != nil {
 		return pkg, nil
 	}
-	dir, own := strings.CutPrefix(p, module+"/")
-	if !own {
-		return l.library(p)
+	dir, inModule := strings.CutPrefix(p, module+"/")
+	if !inModule {
+		return l.importStd(p)
 	}
 	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue)}
 	conf := types.Config{Importer: l, Error: func(error) {}}
@@ -78,10 +78,10 @@ func (l *loader) Import(p string) (*types.Package, error) {
 	return pkg, nil
 }
 
-// library returns a package of the standard library. Only those whose functions
+// importStd returns a package of the standard library. Only those whose functions
 // return maps that cores use are read; the others are empty, which is faster by
 // far, and what is unknown because of that is no map.
-func (l *loader) library(p string) (*types.Package, error) {
+func (l *loader) importStd(p string) (*types.Package, error) {
 	if p == "maps" || p == "slices" {
 		if l.std == nil {
 			if build.Default.GOROOT == "" { // this program was built with -trimpath
@@ -101,44 +101,44 @@ func (l *loader) library(p string) (*types.Package, error) {
 	return pkg, nil
 }
 
-// mapLoops walks over one file.
-type mapLoops struct {
+// mapChecker walks over one file.
+type mapChecker struct {
 	*Source
-	info  *types.Info
-	names map[string]string // imports
+	info          *types.Info
+	importsByName map[string]string // imports
 	// sorted are the arguments of calls for which the order does not matter. A
 	// call is visited before its arguments.
-	sorted map[ast.Expr]bool
-	out    []Finding
+	sorted   map[ast.Expr]bool
+	findings []Finding
 }
 
-func (m *mapLoops) visit(n ast.Node) bool {
+func (m *mapChecker) visit(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.BlockStmt:
-		m.statements(n.List)
+		m.checkStatements(n.List)
 	case *ast.CaseClause:
-		m.statements(n.Body)
+		m.checkStatements(n.Body)
 	case *ast.CallExpr:
 		m.call(n)
 	}
 	return true
 }
 
-// statements checks the loops among a list of statements.
-func (m *mapLoops) statements(list []ast.Stmt) {
+// checkStatements checks the loops among a list of statements.
+func (m *mapChecker) checkStatements(list []ast.Stmt) {
 	for i, stmt := range list {
 		if l, ok := stmt.(*ast.LabeledStmt); ok {
 			stmt = l.Stmt
 		}
 		loop, ok := stmt.(*ast.RangeStmt)
-		if !ok || !m.isMap(loop.X) || m.explained(loop.Pos()) || m.sortedNext(loop, list[i+1:]) {
+		if !ok || !m.isMap(loop.X) || m.isExplained(loop.Pos()) || m.isSortedLater(loop, list[i+1:]) {
 			continue
 		}
-		m.out = append(m.out, m.found(loop.Pos(), orderRemedy, "core ranges over a map"))
+		m.findings = append(m.findings, m.newFinding(loop.Pos(), orderRemedy, "core ranges over a map"))
 	}
 }
 
-func (m *mapLoops) isMap(x ast.Expr) bool {
+func (m *mapChecker) isMap(x ast.Expr) bool {
 	t := m.info.TypeOf(x)
 	if t == nil {
 		return false
@@ -147,9 +147,9 @@ func (m *mapLoops) isMap(x ast.Expr) bool {
 	return ok
 }
 
-// explained reports whether a comment on the line, or one that ends on the line
+// isExplained reports whether a comment on the line, or one that ends on the line
 // above, says why the order does not show.
-func (m *mapLoops) explained(p token.Pos) bool {
+func (m *mapChecker) isExplained(p token.Pos) bool {
 	line := m.line(p)
 	for _, g := range m.AST.Comments {
 		if end := m.line(g.End()); end != line && end != line-1 {
@@ -164,9 +164,9 @@ func (m *mapLoops) explained(p token.Pos) bool {
 	return false
 }
 
-// sortedNext reports whether the loop only appends to a variable that one of
+// isSortedLater reports whether the loop only appends to a variable that one of
 // the statements after it sorts.
-func (m *mapLoops) sortedNext(loop *ast.RangeStmt, after []ast.Stmt) bool {
+func (m *mapChecker) isSortedLater(loop *ast.RangeStmt, after []ast.Stmt) bool {
 	body := loop.Body.List
 	if len(body) == 1 {
 		if f, ok := body[0].(*ast.IfStmt); ok && f.Else == nil {
@@ -176,11 +176,11 @@ func (m *mapLoops) sortedNext(loop *ast.RangeStmt, after []ast.Stmt) bool {
 	if len(body) != 1 {
 		return false
 	}
-	set, ok := body[0].(*ast.AssignStmt)
-	if !ok || len(set.Lhs) != 1 || !isAppend(set.Rhs[0]) {
+	assign, ok := body[0].(*ast.AssignStmt)
+	if !ok || len(assign.Lhs) != 1 || !isAppend(assign.Rhs[0]) {
 		return false
 	}
-	target := types.ExprString(set.Lhs[0])
+	target := types.ExprString(assign.Lhs[0])
 	for _, stmt := range after {
 		if e, ok := stmt.(*ast.ExprStmt); ok {
 			if call, ok := e.X.(*ast.CallExpr); ok && m.isSort(call) && types.ExprString(call.Args[0]) == target {
@@ -201,27 +201,27 @@ func isAppend(e ast.Expr) bool {
 }
 
 // isSort reports whether a call sorts its first argument.
-func (m *mapLoops) isSort(call *ast.CallExpr) bool {
+func (m *mapChecker) isSort(call *ast.CallExpr) bool {
 	pkg, name := m.callee(call)
 	return len(call.Args) > 0 && (pkg == "sort" || pkg == "slices" && strings.HasPrefix(name, "Sort"))
 }
 
 // callee returns the package and name of a called function of a package.
-func (m *mapLoops) callee(call *ast.CallExpr) (pkg, name string) {
-	c := calls{names: m.names}
-	return c.selects(call.Fun)
+func (m *mapChecker) callee(call *ast.CallExpr) (pkg, name string) {
+	c := callChecker{importsByName: m.importsByName}
+	return c.resolveSelector(call.Fun)
 }
 
 // call checks that the iterators of package maps, unless there is a comment,
 // are arguments of a sort or of a function that makes a map again.
-func (m *mapLoops) call(call *ast.CallExpr) {
-	pkg, name := m.callee(call)
+func (m *mapChecker) call(checkCall *ast.CallExpr) {
+	pkg, name := m.callee(checkCall)
 	if pkg == "slices" && strings.HasPrefix(name, "Sorted") || pkg == "maps" && (name == "Collect" || name == "Insert") {
-		for _, arg := range call.Args {
+		for _, arg := range checkCall.Args {
 			m.sorted[arg] = true
 		}
 	}
-	if pkg == "maps" && slices.Contains([]string{"Keys", "Values", "All"}, name) && !m.sorted[call] && !m.explained(call.Pos()) {
-		m.out = append(m.out, m.found(call.Pos(), orderRemedy, "core uses the order of maps.%s", name))
+	if pkg == "maps" && slices.Contains([]string{"Keys", "Values", "All"}, name) && !m.sorted[checkCall] && !m.isExplained(checkCall.Pos()) {
+		m.findings = append(m.findings, m.newFinding(checkCall.Pos(), orderRemedy, "core uses the order of maps.%s", name))
 	}
 }

@@ -43,33 +43,33 @@ func Seam(s *Source) []Finding {
 	if s.IsTest() || isCore(s.Dir()) || !withinAny(s.Dir(), agentCode) || withinAny(s.Dir(), outsideAgents) {
 		return nil
 	}
-	c := calls{Source: s, names: s.imports()}
+	c := callChecker{Source: s, importsByName: s.imports()}
 	ast.Inspect(s.AST, func(n ast.Node) bool {
-		if what := c.bypass(n); what != "" && !slices.Contains(seamDefaults[s.Path], what) {
-			c.add(n.Pos(), "use the Network or the Rand of agent.Options", "agent bypasses its seam with "+what)
+		if expr := c.describeBypass(n); expr != "" && !slices.Contains(seamDefaults[s.Path], expr) {
+			c.add(n.Pos(), "use the Network or the Rand of agent.Options", "agent bypasses its seam with "+expr)
 		}
 		return true
 	})
-	return c.out
+	return c.findings
 }
 
-// bypass returns the expression n if it reaches the system's network or randomness.
-func (c *calls) bypass(n ast.Node) string {
+// describeBypass returns the expression n if it reaches the system's network or randomness.
+func (c *callChecker) describeBypass(n ast.Node) string {
 	if lit, ok := n.(*ast.CompositeLit); ok {
-		typ := qualified(c.selects(lit.Type))
+		typ := qualified(c.resolveSelector(lit.Type))
 		if typ == "entropy.Source" {
 			return typ + "{}"
 		}
-		if field := needsField[typ]; field != "" && !sets(lit, field) {
+		if field := needsField[typ]; field != "" && !setsField(lit, field) {
 			return typ + " without " + field
 		}
 		return ""
 	}
-	pkg, name := c.selects(n)
-	random := pkg == "crypto/rand" || pkg == "math/rand" || pkg == "math/rand/v2" && !slices.Contains(seeded, name)
+	pkg, name := c.resolveSelector(n)
+	random := pkg == "crypto/rand" || pkg == "math/rand" || pkg == "math/rand/v2" && !slices.Contains(seededRand, name)
 	socket := slices.ContainsFunc(bypasses[pkg], func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-	if what := qualified(pkg, name); (random || socket) && !slices.Contains(harmless, what) {
-		return what
+	if expr := qualified(pkg, name); (random || socket) && !slices.Contains(harmless, expr) {
+		return expr
 	}
 	return ""
 }
@@ -80,8 +80,8 @@ func qualified(pkg, name string) string {
 	return pkg[strings.LastIndexByte(pkg, '/')+1:] + "." + name
 }
 
-// sets reports whether a struct literal has a value for a field.
-func sets(lit *ast.CompositeLit, field string) bool {
+// setsField reports whether a struct literal has a value for a field.
+func setsField(lit *ast.CompositeLit, field string) bool {
 	return slices.ContainsFunc(lit.Elts, func(e ast.Expr) bool {
 		kv, ok := e.(*ast.KeyValueExpr)
 		if !ok {

@@ -46,8 +46,8 @@ func (s *Source) IsTest() bool { return strings.HasSuffix(s.Path, "_test.go") }
 // line returns the line of a position.
 func (s *Source) line(p token.Pos) int { return s.fset.Position(p).Line }
 
-// found returns a finding at a position.
-func (s *Source) found(p token.Pos, remedy, rule string, args ...any) Finding {
+// newFinding returns a finding at a position.
+func (s *Source) newFinding(p token.Pos, remedy, rule string, args ...any) Finding {
 	return Finding{File: s.Path, Line: s.line(p), Rule: fmt.Sprintf(rule, args...), Remedy: remedy}
 }
 

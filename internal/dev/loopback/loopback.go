@@ -18,7 +18,7 @@ import (
 
 // The networks are 127.A.B.0/24 with A from first on. The pages of the book use
 // lower ones, because they need short addresses.
-const first, nets = 16, 200 * 250
+const firstOctet, numNets = 16, 200 * 250
 
 var next atomic.Int64
 
@@ -26,21 +26,21 @@ var next atomic.Int64
 // machine gets the same network until this one ends.
 func Net(t testing.TB) string {
 	t.Helper()
-	prefix, giveBack, err := Take()
+	prefix, release, err := Acquire()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(giveBack)
+	t.Cleanup(release)
 	return prefix
 }
 
-// Take is Net without a test; call giveBack to free the network. The process
+// Acquire is Net without a test; call giveBack to free the network. The process
 // that listens on the last address of a network owns it, so the network of a
 // dead process is free.
-func Take() (prefix string, giveBack func(), err error) {
-	for range nets {
-		i := (int64(os.Getpid())*250 + next.Add(1)) % nets // not the network that was just given back
-		prefix = fmt.Sprintf("127.%d.%d.", first+i/250, i%250)
+func Acquire() (prefix string, release func(), err error) {
+	for range numNets {
+		i := (int64(os.Getpid())*250 + next.Add(1)) % numNets // not the network that was just given back
+		prefix = fmt.Sprintf("127.%d.%d.", firstOctet+i/250, i%250)
 		l, err := net.Listen("tcp", prefix+"254:8500")
 		if err == nil {
 			return prefix, func() { l.Close() }, nil

@@ -138,30 +138,30 @@ func Execute(name, src string, run func(Command) string) (refreshed string, fail
 			}
 			continue
 		}
-		first := p.at
-		cmd, err := p.command()
+		first := p.pos
+		cmd, err := p.parseCommand()
 		if err != nil {
 			return "", nil, err
 		}
-		head := strings.Join(p.lines[first:p.at], "\n")
-		want, err := p.output()
+		head := strings.Join(p.lines[first:p.pos], "\n")
+		want, err := p.parseOutput()
 		if err != nil {
 			return "", nil, err
 		}
 		got := strings.TrimRight(run(cmd), "\n")
 		if got != want {
-			failures = append(failures, fmt.Sprintf("%s: %s\ngot:\n%s\nwant:\n%s", cmd.Pos, cmd.Verb, cmp.Or(got, nothing), cmp.Or(want, nothing)))
+			failures = append(failures, fmt.Sprintf("%s: %s\ngot:\n%s\nwant:\n%s", cmd.Pos, cmd.Verb, cmp.Or(got, noOutput), cmp.Or(want, noOutput)))
 		}
-		out.WriteString(head + "\n" + block(got))
+		out.WriteString(head + "\n" + formatOutput(got))
 	}
 	return out.String(), failures, nil
 }
 
-// nothing stands for an empty output in a failure.
-const nothing = "(no output)"
+// noOutput stands for an empty output in a failure.
+const noOutput = "(no output)"
 
-// block returns an output with its separators, or "" if there is no output.
-func block(output string) string {
+// formatOutput returns an output with its separators, or "" if there is no output.
+func formatOutput(output string) string {
 	switch {
 	case output == "":
 		return ""
@@ -174,16 +174,16 @@ func block(output string) string {
 type parser struct {
 	name  string
 	lines []string
-	at    int
+	pos   int
 }
 
-func (p *parser) done() bool   { return p.at >= len(p.lines) }
-func (p *parser) peek() string { return p.lines[p.at] }
-func (p *parser) next() string { p.at++; return p.lines[p.at-1] }
+func (p *parser) done() bool   { return p.pos >= len(p.lines) }
+func (p *parser) peek() string { return p.lines[p.pos] }
+func (p *parser) next() string { p.pos++; return p.lines[p.pos-1] }
 
-// command reads a command line and its input.
-func (p *parser) command() (Command, error) {
-	c := Command{Pos: fmt.Sprintf("%s:%d", p.name, p.at+1), Named: map[string]string{}}
+// parseCommand reads a command line and its input.
+func (p *parser) parseCommand() (Command, error) {
+	c := Command{Pos: fmt.Sprintf("%s:%d", p.name, p.pos+1), Named: map[string]string{}}
 	words, err := split(p.next())
 	if err != nil {
 		return c, fmt.Errorf("%s: %w", c.Pos, err)
@@ -204,8 +204,8 @@ func (p *parser) command() (Command, error) {
 	return c, nil
 }
 
-// output reads the expected output of the last command.
-func (p *parser) output() (string, error) {
+// parseOutput reads the expected output of the last command.
+func (p *parser) parseOutput() (string, error) {
 	if p.done() || p.peek() != "----" {
 		return "", nil
 	}
@@ -219,8 +219,8 @@ func (p *parser) output() (string, error) {
 		if !doubled && p.peek() == "" {
 			break
 		}
-		if doubled && p.peek() == "----" && p.at+1 < len(p.lines) && p.lines[p.at+1] == "----" {
-			p.at += 2
+		if doubled && p.peek() == "----" && p.pos+1 < len(p.lines) && p.lines[p.pos+1] == "----" {
+			p.pos += 2
 			return strings.Join(lines, "\n"), nil
 		}
 		lines = append(lines, p.next())

@@ -46,7 +46,7 @@ func TestExecuteAcceptsItsOwnOutput(t *testing.T) {
 	}
 }
 
-func TestExecuteReportsADifference(t *testing.T) {
+func TestExecuteReportsDifference(t *testing.T) {
 	changed := strings.Replace(sample, "echo [a", "echo [z", 1)
 	got, failures, err := Execute("sample", changed, echo)
 	if err != nil || len(failures) != 1 {

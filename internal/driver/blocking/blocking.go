@@ -27,8 +27,8 @@ const LeaderTimeout = 200 * time.Millisecond
 type Query struct {
 	Index uint64 // of the result that the client has; 0: do not wait
 
-	known bool // the client has last
-	last  any
+	clientHasLast bool // the client has last
+	last          any
 }
 
 // Begin returns the first action, given the view after the read's barrier.
@@ -39,7 +39,7 @@ type Query struct {
 // would show the client an older state than it has seen. The leader knows which it is.
 func (q *Query) Begin(mode state.ReadMode, v *state.View) Action {
 	switch {
-	case q.Index > 0 && !q.beyond(v):
+	case q.Index > 0 && !q.isAheadOf(v):
 		return Wait
 	case q.Index > 0 && mode == state.Stale:
 		return AskLeader
@@ -50,7 +50,7 @@ func (q *Query) Begin(mode state.ReadMode, v *state.View) Action {
 // Confirmed returns the action after AskLeader, given the barrier's error and the
 // view after it. While there is no leader, the client waits.
 func (q *Query) Confirmed(err error, v *state.View) Action {
-	if err == nil && q.beyond(v) {
+	if err == nil && q.isAheadOf(v) {
 		return Respond
 	}
 	return Wait
@@ -60,12 +60,12 @@ func (q *Query) Confirmed(err error, v *state.View) Action {
 // A newer index is not enough if the result is the same: a filter may hide the change.
 // If the caller's permissions have changed, the result may differ at the same index.
 func (q *Query) Changed(v *state.View, result any, index uint64, permissionsChanged bool) bool {
-	newer := index > q.Index || q.known && permissionsChanged
-	changed := newer && !(q.known && reflect.DeepEqual(q.last, result))
-	q.known, q.last = !q.beyond(v), result // a server that is behind cannot know what the client has
+	newer := index > q.Index || q.clientHasLast && permissionsChanged
+	changed := newer && !(q.clientHasLast && reflect.DeepEqual(q.last, result))
+	q.clientHasLast, q.last = !q.isAheadOf(v), result // a server that is behind cannot know what the client has
 	return changed
 }
 
-// beyond reports whether the index is larger than any that the view could respond
+// isAheadOf reports whether the index is larger than any that the view could respond
 // with. An empty cluster responds with 1.
-func (q *Query) beyond(v *state.View) bool { return q.Index > max(v.Shown(), 1) }
+func (q *Query) isAheadOf(v *state.View) bool { return q.Index > max(v.ClientIndex(), 1) }

@@ -7,14 +7,14 @@ import (
 )
 
 // A key is absent at index 5, written at 7 and deleted at 9. The client saw it at 7.
-func TestAnEqualResultIsAChangeOnlyIfTheServerWasBehind(t *testing.T) {
-	for asked, want := range map[uint64]bool{5: false, 7: true} {
-		q := Query{Index: asked}
+func TestEqualResultIsChangeOnlyIfServerWasBehind(t *testing.T) {
+	for index, want := range map[uint64]bool{5: false, 7: true} {
+		q := Query{Index: index}
 		if q.Changed(&state.View{Index: 5}, nil, 5, false) {
-			t.Errorf("index %d: responds before any change", asked)
+			t.Errorf("index %d: responds before any change", index)
 		}
 		if got := q.Changed(&state.View{Index: 9}, nil, 9, false); got != want {
-			t.Errorf("index %d: responds to the deletion: %v, want %v", asked, got, want)
+			t.Errorf("index %d: responds to the deletion: %v, want %v", index, got, want)
 		}
 	}
 }

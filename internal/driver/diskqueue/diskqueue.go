@@ -29,7 +29,7 @@ type Driver interface {
 	// Save calls write in the background, and then the function that it returns.
 	Save(write func() (commit func()))
 	// Saved calls the server's SnapshotSaved, and passes the result to then.
-	Saved(meta raft.SnapshotMeta, err error, then func(first raft.Index))
+	Saved(meta raft.SnapshotMeta, err error, done func(first raft.Index))
 	// Read calls the server's SnapshotData.
 	Read(r raft.SnapshotRead, data []byte, last bool, err error)
 	// Load runs the task on src in the background, closes src, and calls the
@@ -182,7 +182,7 @@ func (q *Queue) save(t *server.SnapshotTask) error {
 				q.abandon(t.Meta, err)
 				return
 			}
-			q.driver.Enqueue(Job{Stage: Save, Do: func() error { return q.use(t.Meta) }})
+			q.driver.Enqueue(Job{Stage: Save, Do: func() error { return q.useSnapshot(t.Meta) }})
 		}
 	})
 	return nil
@@ -193,8 +193,8 @@ func (q *Queue) abandon(meta raft.SnapshotMeta, err error) {
 	q.driver.Saved(meta, err, func(raft.Index) {})
 }
 
-// use switches the log to a committed snapshot, and then compacts it.
-func (q *Queue) use(meta raft.SnapshotMeta) error {
+// useSnapshot switches the log to a committed snapshot, and then compacts it.
+func (q *Queue) useSnapshot(meta raft.SnapshotMeta) error {
 	if err := q.log.UseSnapshot(meta); errors.Is(err, wal.ErrOrder) {
 		q.abandon(meta, err) // the leader has sent a newer snapshot meanwhile
 		return nil

@@ -20,32 +20,32 @@ type member struct {
 	Server
 	avoided bool // Avoid is set, and the server has not responded since
 
-	probing    bool
-	probeSent  moment
-	silent     moment // when the oldest probe was sent that no response of any kind has followed
-	leaderless moment // since when the server has had no leader
+	probing         bool
+	probeSent       optionalTime
+	silentSince     optionalTime // when the oldest probe was sent that no response of any kind has followed
+	leaderlessSince optionalTime // since when the server has had no leader
 
 	// The last successful probe.
-	probed  moment
-	rtt     time.Duration
-	leader  netip.AddrPort
-	elected time.Duration // when the server learned of that leader
+	probedAt  optionalTime
+	rtt       time.Duration
+	leader    netip.AddrPort
+	electedAt time.Duration // when the server learned of that leader
 }
 
-// moment is an optional time.
-type moment struct {
+// optionalTime is an optional time.
+type optionalTime struct {
 	at  time.Duration
 	set bool
 }
 
-// mark sets the time unless it is set already.
-func (m *moment) mark(now time.Duration) {
+// setIfUnset sets the time unless it is set already.
+func (m *optionalTime) setIfUnset(now time.Duration) {
 	if !m.set {
-		*m = moment{now, true}
+		*m = optionalTime{now, true}
 	}
 }
 
-func (m moment) since(t time.Duration) bool { return m.set && m.at >= t }
+func (m optionalTime) atOrAfter(t time.Duration) bool { return m.set && m.at >= t }
 
 // Update replaces the servers. Known servers keep their order, and new ones follow
 // in the order given.
@@ -63,7 +63,7 @@ func (p *Pool) Update(servers []Server) {
 			m.Avoid, m.avoided = s.Avoid, s.Avoid
 		}
 	}
-	p.sort(nil, 0)
+	p.reorder(nil, 0)
 }
 
 // Addrs returns the servers in the order in which they are tried.
@@ -84,8 +84,8 @@ func (p *Pool) find(addr netip.AddrPort) *member {
 // The directions in which sort moves a server.
 const promote, demote = -1, 1
 
-// sort moves one server to the front or the back. Avoided servers stay behind all others.
-func (p *Pool) sort(moved *member, direction int) {
+// reorder moves one server to the front or the back. Avoided servers stay behind all others.
+func (p *Pool) reorder(moved *member, direction int) {
 	rank := func(m *member) (n int) {
 		if m.avoided {
 			n = 3
@@ -98,12 +98,12 @@ func (p *Pool) sort(moved *member, direction int) {
 	slices.SortStableFunc(p.members, func(a, b *member) int { return rank(a) - rank(b) })
 }
 
-// heard records a response of any kind.
-func (p *Pool) heard(m *member) {
-	m.silent = moment{}
+// recordResponse records a response of any kind.
+func (p *Pool) recordResponse(m *member) {
+	m.silentSince = optionalTime{}
 	if m.avoided {
 		m.avoided = false
-		p.sort(nil, 0)
+		p.reorder(nil, 0)
 	}
 }
 
@@ -123,29 +123,29 @@ func (p *Pool) Probed(now time.Duration, addr netip.AddrPort, result Probe) {
 	}
 	m.probing = false
 	if !result.OK {
-		p.sort(m, demote)
+		p.reorder(m, demote)
 		return
 	}
-	p.heard(m)
+	p.recordResponse(m)
 	if result.LeaderAge >= 0 {
-		m.elected = now - result.LeaderAge
+		m.electedAt = now - result.LeaderAge
 	} else if result.Leader != m.leader {
-		m.elected = now
+		m.electedAt = now
 	}
-	m.probed, m.rtt, m.leader = moment{now, true}, now-m.probeSent.at, result.Leader
+	m.probedAt, m.rtt, m.leader = optionalTime{now, true}, now-m.probeSent.at, result.Leader
 	if !m.leader.IsValid() {
-		m.leaderless.mark(now)
+		m.leaderlessSince.setIfUnset(now)
 		return
 	}
-	m.leaderless = moment{}
-	if first := p.members[0]; first.leaderless.set || first.overdue(now) {
-		p.sort(m, promote)
+	m.leaderlessSince = optionalTime{}
+	if first := p.members[0]; first.leaderlessSince.set || first.overdue(now) {
+		p.reorder(m, promote)
 	}
 }
 
 // overdue reports whether a probe should have had its response by now.
 func (m *member) overdue(now time.Duration) bool {
-	return m.silent.set && now-m.silent.at >= probeInterval+min(m.rtt, probeInterval)
+	return m.silentSince.set && now-m.silentSince.at >= probeInterval+min(m.rtt, probeInterval)
 }
 
 // probe adds a server to the probes of e, unless it was probed within the interval.
@@ -153,8 +153,8 @@ func (m *member) probe(now, interval time.Duration, e *Effects) {
 	if m.probing || m.probeSent.set && now-m.probeSent.at < interval {
 		return
 	}
-	m.probing, m.probeSent = true, moment{now, true}
-	m.silent.mark(now)
+	m.probing, m.probeSent = true, optionalTime{now, true}
+	m.silentSince.setIfUnset(now)
 	e.Probe = append(e.Probe, m.Addr)
 }
 
@@ -164,11 +164,11 @@ func (p *Pool) probeAll(now time.Duration, e *Effects) {
 	}
 }
 
-// responsive returns the first server other than except that has answered a probe
+// findResponsive returns the first server other than except that has answered a probe
 // since a given time, or nil. With needLeader, the server must know a leader.
-func (p *Pool) responsive(now, since time.Duration, except *member, needLeader bool) *member {
+func (p *Pool) findResponsive(now, since time.Duration, except *member, needLeader bool) *member {
 	for _, m := range p.members {
-		if m != except && m.probed.since(max(since, now-probeValidity-m.rtt)) && !(needLeader && m.leaderless.set) {
+		if m != except && m.probedAt.atOrAfter(max(since, now-probeValidity-m.rtt)) && !(needLeader && m.leaderlessSince.set) {
 			return m
 		}
 	}

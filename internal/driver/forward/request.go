@@ -26,7 +26,7 @@ const (
 
 	recentElection = 15 * time.Second       // longer than a connection to a dead server lasts
 	electionSpread = 250 * time.Millisecond // for all servers to learn of a new leader
-	maxMoves       = 4                      // abandoned attempts of one request
+	maxAbandons    = 4                      // abandoned attempts of one request
 )
 
 // Options describes a request.
@@ -77,19 +77,19 @@ type Effects struct {
 type Request struct {
 	pool      *Pool
 	opts      Options
-	deadline  moment
+	deadline  optionalTime
 	holdUntil time.Duration
 
-	server   *member       // of the current attempt, or nil
-	sent     time.Duration // when that attempt started
-	tried    []*member     // in this round
-	rejected moment        // when a server last rejected the request
-	moves    int
+	server     *member       // of the current attempt, or nil
+	sent       time.Duration // when that attempt started
+	tried      []*member     // in this round
+	rejectedAt optionalTime  // when a server last rejected the request
+	abandons   int
 }
 
 // NewRequest returns a request to a server of the pool. A Tick starts it.
 func (p *Pool) NewRequest(now time.Duration, o Options) Request {
-	deadline := moment{now + o.Timeout + o.Wait, o.Timeout > 0}
+	deadline := optionalTime{now + o.Timeout + o.Wait, o.Timeout > 0}
 	return Request{pool: p, opts: o, deadline: deadline, holdUntil: now + o.Hold}
 }
 
@@ -99,9 +99,9 @@ func (r *Request) Step(now time.Duration, event Event) (e Effects) {
 	case event != Tick:
 		r.endAttempt(now, event, &e)
 	case r.server != nil:
-		r.watch(now, &e)
+		r.monitorAttempt(now, &e)
 	default:
-		r.next(now, &e)
+		r.dispatch(now, &e)
 	}
 	if r.deadline.set {
 		e.Wake = min(e.Wake, r.deadline.at)
@@ -117,32 +117,32 @@ func (r *Request) endAttempt(now time.Duration, event Event, e *Effects) {
 	r.server = nil
 	switch event {
 	case Responded:
-		p.heard(m)
+		p.recordResponse(m)
 		if len(r.tried) > 0 {
-			p.sort(m, promote)
+			p.reorder(m, promote)
 		}
 	case RespondedLeaderless:
-		p.heard(m)
-		m.leaderless.mark(now)
+		p.recordResponse(m)
+		m.leaderlessSince.setIfUnset(now)
 		p.probeAll(now, e)
 	case Rejected:
-		p.heard(m)
-		m.leaderless.mark(now)
-		r.rejected, e.Wake = moment{now, true}, now+checkInterval
+		p.recordResponse(m)
+		m.leaderlessSince.setIfUnset(now)
+		r.rejectedAt, e.Wake = optionalTime{now, true}, now+checkInterval
 	case Canceled:
 		if m.overdue(now) {
-			p.sort(m, demote)
+			p.reorder(m, demote)
 		} else if r.opts.Wait == 0 && len(p.members) > 1 {
 			m.probe(now, probeInterval, e) // demotes the server if it fails
 		}
 	case NotSent, Lost:
-		p.sort(m, demote)
+		p.reorder(m, demote)
 		r.tried = append(r.tried, m)
 		if event == Lost && !r.mayResend(now) {
 			e.Fail = Unknown
 			return
 		}
-		r.next(now, e)
+		r.dispatch(now, e)
 	}
 }
 
@@ -152,10 +152,10 @@ func (r *Request) mayResend(now time.Duration) bool {
 	if !r.opts.Read {
 		return false
 	}
-	return !r.opts.Stream && !r.expired(now) && r.untried() != nil
+	return !r.opts.Stream && !r.expired(now) && r.firstUntried() != nil
 }
 
-func (r *Request) untried() *member {
+func (r *Request) firstUntried() *member {
 	for _, m := range r.pool.members {
 		if !slices.Contains(r.tried, m) {
 			return m
@@ -164,15 +164,15 @@ func (r *Request) untried() *member {
 	return nil
 }
 
-// next starts an attempt, holds the request, or fails it.
-func (r *Request) next(now time.Duration, e *Effects) {
-	m := r.untried()
-	held := now < r.holdUntil && !r.expired(now)
-	if r.rejected.set {
+// dispatch starts an attempt, holds the request, or fails it.
+func (r *Request) dispatch(now time.Duration, e *Effects) {
+	m := r.firstUntried()
+	canHold := now < r.holdUntil && !r.expired(now)
+	if r.rejectedAt.set {
 		// An election may be under way, and the next server may be the dead leader.
 		// A write that was sent there would fail with an unknown outcome.
-		m = r.pool.responsive(now, r.rejected.at, nil, true)
-		if !held {
+		m = r.pool.findResponsive(now, r.rejectedAt.at, nil, true)
+		if !canHold {
 			e.Fail = NoLeader
 			return
 		}
@@ -189,16 +189,16 @@ func (r *Request) next(now time.Duration, e *Effects) {
 		if r.opts.Wait > 0 {
 			e.Wake = now + blockingProbeInterval
 		}
-	case held && r.opts.Redial:
+	case canHold && r.opts.Redial:
 		r.tried, e.Wake = nil, now+redialPause
 	default:
 		e.Fail = Unreachable
 	}
 }
 
-// watch probes the server of an attempt that is waiting. If that server is silent
+// monitorAttempt probes the server of an attempt that is waiting. If that server is silent
 // or has no leader, it probes the others, and may abandon the attempt.
-func (r *Request) watch(now time.Duration, e *Effects) {
+func (r *Request) monitorAttempt(now time.Duration, e *Effects) {
 	p, m := r.pool, r.server
 	probeEvery, checkEvery := probeInterval, checkInterval
 	if r.opts.Wait > 0 {
@@ -209,12 +209,12 @@ func (r *Request) watch(now time.Duration, e *Effects) {
 	switch {
 	case r.expired(now):
 		e.Abandon, e.Wake = true, 0
-	case hasOthers && (m.overdue(now) || m.leaderless.set):
+	case hasOthers && (m.overdue(now) || m.leaderlessSince.set):
 		p.probeAll(now, e)
-		if other := r.replacement(now); other != nil && r.moves < maxMoves {
-			p.sort(other, promote)
-			r.moves++
-			r.tried, r.rejected, r.holdUntil = nil, moment{}, now+r.opts.Hold
+		if other := r.findReplacement(now); other != nil && r.abandons < maxAbandons {
+			p.reorder(other, promote)
+			r.abandons++
+			r.tried, r.rejectedAt, r.holdUntil = nil, optionalTime{}, now+r.opts.Hold
 			e.Abandon, e.Wake = true, 0
 		}
 	case hasOthers:
@@ -226,25 +226,25 @@ func (r *Request) watch(now time.Duration, e *Effects) {
 	}
 }
 
-// replacement returns the server for which the attempt should be abandoned, or nil.
-func (r *Request) replacement(now time.Duration) *member {
+// findReplacement returns the server for which the attempt should be abandoned, or nil.
+func (r *Request) findReplacement(now time.Duration) *member {
 	m := r.server
-	var trouble time.Duration // how long the server has been silent or without a leader
+	var unhealthyFor time.Duration // how long the server has been silent or without a leader
 	if m.overdue(now) {
-		trouble = now - max(m.silent.at, r.sent)
+		unhealthyFor = now - max(m.silentSince.at, r.sent)
 	}
-	if m.leaderless.set && m.probed.since(r.sent) {
-		trouble = max(trouble, m.probed.at-max(m.leaderless.at, r.sent))
+	if m.leaderlessSince.set && m.probedAt.atOrAfter(r.sent) {
+		unhealthyFor = max(unhealthyFor, m.probedAt.at-max(m.leaderlessSince.at, r.sent))
 	}
 	repeatable := r.opts.Read && !r.opts.Stream
-	other := r.pool.responsive(now, r.sent, m, true)
+	other := r.pool.findResponsive(now, r.sent, m, true)
 	if other == nil && repeatable && m.overdue(now) {
-		other = r.pool.responsive(now, r.sent, m, false) // it can serve a stale read
+		other = r.pool.findResponsive(now, r.sent, m, false) // it can serve a stale read
 	}
 	if other == nil {
 		return nil
 	}
-	grace, age := writeGrace, now-other.elected
+	grace, age := writeGrace, now-other.electedAt
 	switch {
 	case repeatable:
 		grace = readGrace
@@ -255,7 +255,7 @@ func (r *Request) replacement(now time.Duration) *member {
 	case r.opts.Stream:
 		return nil // the upload itself may be what delays the probes
 	}
-	if trouble < grace+2*other.rtt {
+	if unhealthyFor < grace+2*other.rtt {
 		return nil
 	}
 	return other

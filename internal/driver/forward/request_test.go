@@ -14,17 +14,17 @@ func addr(n int) netip.AddrPort {
 	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(n)}), 8300)
 }
 
-func number(a netip.AddrPort) int { return int(a.Addr().As4()[3]) }
+func serverNumber(a netip.AddrPort) int { return int(a.Addr().As4()[3]) }
 
-func order(p *Pool) (s string) {
+func poolOrder(p *Pool) (s string) {
 	for _, a := range p.Addrs() {
-		s += fmt.Sprint(number(a))
+		s += fmt.Sprint(serverNumber(a))
 	}
 	return s
 }
 
-// fake is how a server behaves.
-type fake struct {
+// fakeServer is how a server behaves.
+type fakeServer struct {
 	outcome Event         // of an attempt; Tick means that it never ends
 	after   time.Duration // until that outcome
 	silent  bool          // probes get no response
@@ -34,15 +34,15 @@ type fake struct {
 }
 
 var (
-	healthy  = fake{outcome: Responded, leader: 3, age: time.Hour}
-	elected  = fake{outcome: Responded, leader: 3, age: -300 * ms}
-	dead     = fake{silent: true}
-	refusing = fake{outcome: NotSent, silent: true}
-	rejects  = fake{outcome: Rejected}
+	healthy      = fakeServer{outcome: Responded, leader: 3, age: time.Hour}
+	newlyElected = fakeServer{outcome: Responded, leader: 3, age: -300 * ms}
+	dead         = fakeServer{silent: true}
+	unreachable  = fakeServer{outcome: NotSent, silent: true}
+	leaderless   = fakeServer{outcome: Rejected}
 )
 
 // run drives one request for up to 20 s, and returns its attempts and how it ended.
-func run(o Options, servers []fake) (trace string, pool *Pool, probes int) {
+func run(o Options, servers []fakeServer) (trace string, pool *Pool, probes int) {
 	pool = new(Pool)
 	var all []Server
 	for i := range servers {
@@ -51,7 +51,7 @@ func run(o Options, servers []fake) (trace string, pool *Pool, probes int) {
 	pool.Update(all)
 	r := pool.NewRequest(0, o)
 	var steps []string
-	var wake, ends time.Duration
+	var wake, attemptEnd time.Duration
 	var outcome Event
 	due := map[time.Duration][]int{}
 	for now := time.Duration(0); now < 20*time.Second; now += ms {
@@ -63,7 +63,7 @@ func run(o Options, servers []fake) (trace string, pool *Pool, probes int) {
 			pool.Probed(now, addr(n), result)
 		}
 		event := Tick
-		if outcome != Tick && now >= ends {
+		if outcome != Tick && now >= attemptEnd {
 			event, outcome = outcome, Tick
 		} else if now != wake {
 			continue
@@ -71,17 +71,17 @@ func run(o Options, servers []fake) (trace string, pool *Pool, probes int) {
 		e := r.Step(now, event)
 		wake, probes = e.Wake, probes+len(e.Probe)
 		for _, a := range e.Probe {
-			if s := servers[number(a)-1]; !s.silent {
-				due[now+ms+s.rtt] = append(due[now+ms+s.rtt], number(a))
+			if s := servers[serverNumber(a)-1]; !s.silent {
+				due[now+ms+s.rtt] = append(due[now+ms+s.rtt], serverNumber(a))
 			}
 		}
 		end := []string{"", "unreachable", "no leader", "unknown"}[e.Fail]
 		switch {
 		case e.Send.IsValid():
-			s := servers[number(e.Send)-1]
-			steps, outcome, ends = append(steps, fmt.Sprint(number(e.Send))), s.outcome, now+s.after
+			s := servers[serverNumber(e.Send)-1]
+			steps, outcome, attemptEnd = append(steps, fmt.Sprint(serverNumber(e.Send))), s.outcome, now+s.after
 		case e.Abandon:
-			outcome, ends = Lost, now
+			outcome, attemptEnd = Lost, now
 		case event == Responded || event == RespondedLeaderless:
 			end = "ok"
 		case event == Canceled:
@@ -96,48 +96,48 @@ func run(o Options, servers []fake) (trace string, pool *Pool, probes int) {
 
 func TestPolicy(t *testing.T) {
 	write, read := Options{Hold: 7 * time.Second}, Options{Read: true, Hold: 7 * time.Second}
-	slow, far := healthy, elected
-	slow.after, far.rtt = 15*time.Second, 300*ms
+	slow, distant := healthy, newlyElected
+	slow.after, distant.rtt = 15*time.Second, 300*ms
 	for _, c := range []struct {
 		name         string
 		options      Options
-		servers      []fake
+		servers      []fakeServer
 		trace, order string
 	}{
-		{"unsent write moves", write, []fake{refusing, healthy}, "1 2: ok at 0s", "21"},
-		{"lost write is not resent", write, []fake{{outcome: Lost}, healthy}, "1: unknown at 0s", "21"},
-		{"lost read moves", read, []fake{{outcome: Lost}, healthy}, "1 2: ok at 0s", "21"},
-		{"lost stream is not resent", Options{Read: true, Stream: true}, []fake{{outcome: Lost}, healthy}, "1: unknown at 0s", "21"},
-		{"rejected write skips a dead server", write, []fake{rejects, dead, healthy}, "1 3: ok at 100ms", "312"},
-		{"held without a leader", write, []fake{rejects, rejects, dead}, "1: no leader at 7s", "123"},
-		{"no server reachable", write, []fake{refusing, refusing}, "1 2: unreachable at 0s", "12"},
-		{"redial", Options{Redial: true, Hold: 300 * ms}, []fake{refusing}, "1 1 1: unreachable at 400ms", "1"},
-		{"read leaves a dead server", read, []fake{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
-		{"stale read needs no leader", read, []fake{dead, {outcome: RespondedLeaderless}}, "1 2: ok at 600ms", "21"},
-		{"blocking query leaves a dead server", Options{Read: true, Wait: time.Minute}, []fake{dead, healthy}, "1 2: ok at 3s", "21"},
-		{"write to a dead leader", write, []fake{dead, elected}, "1: unknown at 900ms", "21"},
-		{"write to a deposed leader", write, []fake{{}, elected}, "1: unknown at 1.1s", "21"},
-		{"round trips extend the grace", write, []fake{dead, far}, "1: unknown at 1.5s", "21"},
-		{"write to a silent follower", write, []fake{dead, healthy}, "1: unknown at 4.3s", "21"},
-		{"upload to a silent follower", Options{Stream: true}, []fake{dead, healthy}, "1: waits", "21"},
-		{"slow request", write, []fake{slow, elected}, "1: ok at 15s", "12"},
-		{"only server", read, []fake{dead}, "1: waits", "1"},
-		{"all servers silent", read, []fake{dead, dead}, "1: waits", "12"},
-		{"timeout", Options{Read: true, Timeout: time.Second, Wait: time.Second}, []fake{dead, dead}, "1: unknown at 2s", "21"},
-		{"caller gives up on a dead server", read, []fake{{outcome: Canceled, after: 500 * ms, silent: true}, dead}, "1: canceled at 500ms", "21"},
-		{"caller gives up on a healthy server", read, []fake{{outcome: Canceled, after: 500 * ms, leader: 1}, healthy}, "1: canceled at 500ms", "12"},
+		{"unsent write moves", write, []fakeServer{unreachable, healthy}, "1 2: ok at 0s", "21"},
+		{"lost write is not resent", write, []fakeServer{{outcome: Lost}, healthy}, "1: unknown at 0s", "21"},
+		{"lost read moves", read, []fakeServer{{outcome: Lost}, healthy}, "1 2: ok at 0s", "21"},
+		{"lost stream is not resent", Options{Read: true, Stream: true}, []fakeServer{{outcome: Lost}, healthy}, "1: unknown at 0s", "21"},
+		{"rejected write skips a dead server", write, []fakeServer{leaderless, dead, healthy}, "1 3: ok at 100ms", "312"},
+		{"held without a leader", write, []fakeServer{leaderless, leaderless, dead}, "1: no leader at 7s", "123"},
+		{"no server reachable", write, []fakeServer{unreachable, unreachable}, "1 2: unreachable at 0s", "12"},
+		{"redial", Options{Redial: true, Hold: 300 * ms}, []fakeServer{unreachable}, "1 1 1: unreachable at 400ms", "1"},
+		{"read leaves a dead server", read, []fakeServer{dead, dead, healthy}, "1 3: ok at 600ms", "321"},
+		{"stale read needs no leader", read, []fakeServer{dead, {outcome: RespondedLeaderless}}, "1 2: ok at 600ms", "21"},
+		{"blocking query leaves a dead server", Options{Read: true, Wait: time.Minute}, []fakeServer{dead, healthy}, "1 2: ok at 3s", "21"},
+		{"write to a dead leader", write, []fakeServer{dead, newlyElected}, "1: unknown at 900ms", "21"},
+		{"write to a deposed leader", write, []fakeServer{{}, newlyElected}, "1: unknown at 1.1s", "21"},
+		{"round trips extend the grace", write, []fakeServer{dead, distant}, "1: unknown at 1.5s", "21"},
+		{"write to a silent follower", write, []fakeServer{dead, healthy}, "1: unknown at 4.3s", "21"},
+		{"upload to a silent follower", Options{Stream: true}, []fakeServer{dead, healthy}, "1: waits", "21"},
+		{"slow request", write, []fakeServer{slow, newlyElected}, "1: ok at 15s", "12"},
+		{"only server", read, []fakeServer{dead}, "1: waits", "1"},
+		{"all servers silent", read, []fakeServer{dead, dead}, "1: waits", "12"},
+		{"timeout", Options{Read: true, Timeout: time.Second, Wait: time.Second}, []fakeServer{dead, dead}, "1: unknown at 2s", "21"},
+		{"caller gives up on a dead server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, silent: true}, dead}, "1: canceled at 500ms", "21"},
+		{"caller gives up on a healthy server", read, []fakeServer{{outcome: Canceled, after: 500 * ms, leader: 1}, healthy}, "1: canceled at 500ms", "12"},
 	} {
-		if trace, pool, _ := run(c.options, c.servers); trace != c.trace || order(pool) != c.order {
-			t.Errorf("%s: %q, then order %s; want %q, %s", c.name, trace, order(pool), c.trace, c.order)
+		if trace, pool, _ := run(c.options, c.servers); trace != c.trace || poolOrder(pool) != c.order {
+			t.Errorf("%s: %q, then order %s; want %q, %s", c.name, trace, poolOrder(pool), c.trace, c.order)
 		}
 	}
 }
 
 func TestProbesAreRare(t *testing.T) {
-	if _, _, n := run(Options{}, []fake{healthy, healthy}); n != 0 {
+	if _, _, n := run(Options{}, []fakeServer{healthy, healthy}); n != 0 {
 		t.Errorf("a fast request sent %d probes", n)
 	}
-	if _, _, n := run(Options{Read: true, Wait: time.Minute}, []fake{{leader: 1}, healthy}); n != 9 {
+	if _, _, n := run(Options{Read: true, Wait: time.Minute}, []fakeServer{{leader: 1}, healthy}); n != 9 {
 		t.Errorf("a blocking query sent %d probes in 20 s, want one every 2 s", n)
 	}
 }
@@ -146,14 +146,14 @@ func TestUpdateKeepsOrderAndAvoidsFailedServers(t *testing.T) {
 	var p Pool
 	p.Update([]Server{{Addr: addr(1)}, {Addr: addr(2)}, {Addr: addr(3)}})
 	servers := []Server{{Addr: addr(4)}, {Addr: addr(3)}, {Addr: addr(1), Avoid: true}}
-	if p.Update(servers); order(&p) != "341" {
-		t.Errorf("order %s, want 341", order(&p))
+	if p.Update(servers); poolOrder(&p) != "341" {
+		t.Errorf("order %s, want 341", poolOrder(&p))
 	}
 	r := p.NewRequest(0, Options{})
 	for _, event := range []Event{Tick, NotSent, NotSent, Responded} {
 		r.Step(0, event)
 	}
-	if p.Update(servers); order(&p) != "134" {
-		t.Errorf("order %s after only the failed server responded, want 134", order(&p))
+	if p.Update(servers); poolOrder(&p) != "134" {
+		t.Errorf("order %s after only the failed server responded, want 134", poolOrder(&p))
 	}
 }

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// AtOnce is how many targets are asked at the same time.
-	AtOnce = 8
+	// MaxConcurrent is how many targets are asked at the same time.
+	MaxConcurrent = 8
 	// Stagger is how long to wait for a response before the next target is asked as
 	// well. If only one of 64 known members is reachable, the agent finds it within
 	// two minutes.
@@ -26,9 +26,9 @@ const (
 	maxKnown   = 64                     // members that are remembered
 )
 
-// Enough returns how many members an agent joins through. For a client, one is
+// RequiredJoins returns how many members an agent joins through. For a client, one is
 // enough. There are only a few servers, and they must find each other at once.
-func Enough(server bool) int {
+func RequiredJoins(server bool) int {
 	if server {
 		return 8
 	}
@@ -38,25 +38,25 @@ func Enough(server bool) int {
 // Round is one pass over the targets. Until it is done, the driver calls Next at the
 // start, after each response, and when Stagger has passed since the last request.
 type Round struct {
-	Targets int // how many there are
-	Enough  int // the round ends once so many have accepted
-	Joined  int // how many have
+	Targets  int // how many there are
+	Required int // the round ends once so many have accepted
+	Joined   int // how many have
 
-	asked, pending int
+	started, pending int
 }
 
 // Next returns the index of the target to ask now, if there is one.
 func (r *Round) Next() (target int, ok bool) {
-	if r.Done() || r.asked == r.Targets || r.pending == AtOnce {
+	if r.Done() || r.started == r.Targets || r.pending == MaxConcurrent {
 		return 0, false
 	}
-	r.asked++
+	r.started++
 	r.pending++
-	return r.asked - 1, true
+	return r.started - 1, true
 }
 
-// Ended records the outcome of a request.
-func (r *Round) Ended(joined bool) {
+// RecordResult records the outcome of a request.
+func (r *Round) RecordResult(joined bool) {
 	r.pending = max(r.pending-1, 0)
 	if joined {
 		r.Joined++
@@ -64,7 +64,9 @@ func (r *Round) Ended(joined bool) {
 }
 
 // Done reports whether enough targets have accepted, or all have responded.
-func (r *Round) Done() bool { return r.Joined >= r.Enough || r.asked == r.Targets && r.pending == 0 }
+func (r *Round) Done() bool {
+	return r.Joined >= r.Required || r.started == r.Targets && r.pending == 0
+}
 
 // Backoff returns the wait after a failed round, given the previous wait or 0.
 func Backoff(previous, longest time.Duration) time.Duration {
@@ -81,8 +83,8 @@ func Backoff(previous, longest time.Duration) time.Duration {
 func Missing(members []swim.Member, addrs []netip.AddrPort, aliases map[netip.AddrPort]bool) (missing []netip.AddrPort) {
 	gone := map[netip.AddrPort]bool{} // by address: whether all its members have left
 	for _, m := range members {
-		was, known := gone[m.Addr]
-		gone[m.Addr] = m.State.Gone() && (was || !known)
+		allGone, known := gone[m.Addr]
+		gone[m.Addr] = m.State.Gone() && (allGone || !known)
 	}
 	for _, a := range addrs {
 		if left, known := gone[a]; left || !known && !aliases[a] {

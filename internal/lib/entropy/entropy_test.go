@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestOnlyTheSameSeedRepeatsItsOutput(t *testing.T) {
+func TestOutputRepeatsOnlyForSameSeed(t *testing.T) {
 	if a, b := Seeded("a").Seed(), Seeded("a").Seed(); a != b {
 		t.Errorf("one seed gave %x and %x", a, b)
 	}
@@ -22,10 +22,10 @@ func TestOnlyTheSameSeedRepeatsItsOutput(t *testing.T) {
 }
 
 func TestUUIDHasVersion4(t *testing.T) {
-	form := regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
+	pattern := regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
 	s := Seeded("uuid")
 	for range 64 {
-		if id := s.UUID(); !form.MatchString(id) {
+		if id := s.UUID(); !pattern.MatchString(id) {
 			t.Fatalf("UUID() = %q", id)
 		}
 	}

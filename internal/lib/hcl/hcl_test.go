@@ -14,8 +14,8 @@ import (
 	"praetor/internal/dev/script"
 )
 
-// plain returns the value as encoding/json reads it.
-func plain(t *testing.T, text []byte) (out any) {
+// decodeJSON returns the value as encoding/json reads it.
+func decodeJSON(t *testing.T, text []byte) (out any) {
 	t.Helper()
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
@@ -31,8 +31,8 @@ func TestLanguage(t *testing.T) {
 		v, err := Parse([]byte(c.Input))
 		var e *Error
 		if errors.As(err, &e) {
-			before := c.Input[:e.At]
-			return fmt.Sprintf("%d:%d: %v", strings.Count(before, "\n")+1, e.At-strings.LastIndexByte(before, '\n'), err)
+			before := c.Input[:e.Offset]
+			return fmt.Sprintf("%d:%d: %v", strings.Count(before, "\n")+1, e.Offset-strings.LastIndexByte(before, '\n'), err)
 		}
 		b, err := json.MarshalIndent(v, "", " ")
 		if err != nil {
@@ -42,9 +42,9 @@ func TestLanguage(t *testing.T) {
 	})
 }
 
-// TestJSONIsRead holds the parser against encoding/json, which reads the same
+// TestParseMatchesEncodingJSON holds the parser against encoding/json, which reads the same
 // texts.
-func TestJSONIsRead(t *testing.T) {
+func TestParseMatchesEncodingJSON(t *testing.T) {
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		text, err := json.Marshal(map[string]any{"a": randomValue(r, 5), "b c": randomValue(r, 5)})
@@ -55,11 +55,11 @@ func TestJSONIsRead(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		back, err := json.Marshal(v)
+		encoded, err := json.Marshal(v)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d := cmp.Diff(plain(t, text), plain(t, back)); d != "" {
+		if d := cmp.Diff(decodeJSON(t, text), decodeJSON(t, encoded)); d != "" {
 			t.Fatalf("%s\n%s", text, d)
 		}
 	}
@@ -100,23 +100,23 @@ func FuzzParse(f *testing.F) {
 		v, err := Parse(text)
 		var e *Error
 		switch {
-		case errors.As(err, &e) && (e.At < 0 || e.At > len(text)):
-			t.Errorf("the error is at %d of %d", e.At, len(text))
+		case errors.As(err, &e) && (e.Offset < 0 || e.Offset > len(text)):
+			t.Errorf("the error is at %d of %d", e.Offset, len(text))
 		case err == nil:
-			within(t, v, len(text))
+			checkOffsets(t, v, len(text))
 		}
 	})
 }
 
-func within(t *testing.T, v *Value, size int) {
-	if v.At < 0 || v.At > size {
-		t.Errorf("a value is at %d of %d", v.At, size)
+func checkOffsets(t *testing.T, v *Value, size int) {
+	if v.Offset < 0 || v.Offset > size {
+		t.Errorf("a value is at %d of %d", v.Offset, size)
 	}
 	for _, item := range v.Items {
-		within(t, item, size)
+		checkOffsets(t, item, size)
 	}
 	for _, m := range v.Members {
-		within(t, m.Value, size)
+		checkOffsets(t, m.Value, size)
 	}
 }
 

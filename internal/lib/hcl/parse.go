@@ -8,7 +8,7 @@ import (
 // Parse reads a text, which is an object with or without its braces. An error is
 // an [*Error].
 func Parse(text []byte) (*Value, error) {
-	p, err := start(text, false)
+	p, err := newParser(text, false)
 	if err != nil {
 		return nil, err
 	}
@@ -16,32 +16,32 @@ func Parse(text []byte) (*Value, error) {
 		return ParseJSON(text)
 	}
 	v := &Value{Kind: Object}
-	return v, p.object(v, "", 0)
+	return v, p.parseObject(v, "", 0)
 }
 
 // ParseJSON reads one value in JSON, or what is as good as that: it does not mind
 // comments, and commas too many or too few. An error is an [*Error].
 func ParseJSON(text []byte) (*Value, error) {
-	p, err := start(text, true)
+	p, err := newParser(text, true)
 	if err != nil {
 		return nil, err
 	}
-	v, err := p.value(0)
-	if err == nil && p.token.kind != end {
-		err = fail(p.token.at, "expected the end of the text, found %v", p.token)
+	v, err := p.parseValue(0)
+	if err == nil && p.token.kind != tokenEOF {
+		err = errorAt(p.token.offset, "expected the end of the text, found %v", p.token)
 	}
 	return v, err
 }
 
-// start returns a parser that has read the first token.
-func start(text []byte, json bool) (*parser, error) {
-	p := &parser{scanner: scanner{text: string(text), json: json}, blocks: map[place]int{}}
+// newParser returns a parser that has read the first token.
+func newParser(text []byte, json bool) (*parser, error) {
+	p := &parser{scanner: scanner{text: string(text), json: json}, blocks: map[blockKey]int{}}
 	if bytes.HasPrefix(text, []byte("\ufeff")) { // some editors begin a file with it
-		p.at = len("\ufeff")
+		p.pos = len("\ufeff")
 	}
 	for i, r := range p.text {
 		if r == utf8.RuneError && !bytes.HasPrefix(text[i:], []byte("\ufffd")) {
-			return nil, fail(i, "this is not UTF-8")
+			return nil, errorAt(i, "this is not UTF-8")
 		}
 	}
 	return p, p.advance()
@@ -51,11 +51,11 @@ func start(text []byte, json bool) (*parser, error) {
 type parser struct {
 	scanner
 	token  token
-	blocks map[place]int // where the blocks of a key are gathered, by index of the member
+	blocks map[blockKey]int // where the blocks of a key are gathered, by index of the member
 }
 
-// place is a key in an object.
-type place struct {
+// blockKey is a key in an object.
+type blockKey struct {
 	object *Value
 	key    string
 }
@@ -66,21 +66,21 @@ func (p *parser) advance() (err error) {
 }
 
 // is reports whether the next token is a sign.
-func (p *parser) is(s string) bool { return p.token.kind == sign && p.token.text == s }
+func (p *parser) is(s string) bool { return p.token.kind == tokenPunct && p.token.text == s }
 
-// object reads the members of v up to the closing sign, or to the end of the
+// parseObject reads the members of v up to the closing sign, or to the end of the
 // text if that is "".
-func (p *parser) object(v *Value, closing string, depth int) error {
+func (p *parser) parseObject(v *Value, closing string, depth int) error {
 	for {
 		switch {
-		case p.token.kind == end && closing == "":
+		case p.token.kind == tokenEOF && closing == "":
 			return nil
-		case p.token.kind == end:
-			return fail(p.token.at, "a %s is missing: the last block is still open", closing)
+		case p.token.kind == tokenEOF:
+			return errorAt(p.token.offset, "a %s is missing: the last block is still open", closing)
 		case closing != "" && p.is(closing):
 			return p.advance()
 		}
-		if err := p.member(v, depth); err != nil {
+		if err := p.parseMember(v, depth); err != nil {
 			return err
 		}
 		if p.is(",") {
@@ -91,10 +91,10 @@ func (p *parser) object(v *Value, closing string, depth int) error {
 	}
 }
 
-// member reads "key = value", "key { ... }" or "key "label" { ... }" into v.
-func (p *parser) member(v *Value, depth int) error {
+// parseMember reads "key = value", "key { ... }" or "key "label" { ... }" into v.
+func (p *parser) parseMember(v *Value, depth int) error {
 	var keys []token
-	for p.token.kind == word || p.token.kind == text || len(keys) == 0 && p.token.kind == number {
+	for p.token.kind == tokenWord || p.token.kind == tokenString || len(keys) == 0 && p.token.kind == tokenNumber {
 		keys = append(keys, p.token)
 		if err := p.advance(); err != nil {
 			return err
@@ -102,105 +102,105 @@ func (p *parser) member(v *Value, depth int) error {
 	}
 	switch {
 	case len(keys) == 0:
-		return fail(p.token.at, "expected a key, found %v", p.token)
+		return errorAt(p.token.offset, "expected a key, found %v", p.token)
 	case p.is("{"):
-		at := p.token.at
-		if err := p.tooDeep(at, depth+len(keys)); err != nil {
+		offset := p.token.offset
+		if err := p.checkDepth(offset, depth+len(keys)); err != nil {
 			return err
 		}
 		if err := p.advance(); err != nil {
 			return err
 		}
-		block := &Value{Kind: Object, At: at, Block: true}
-		p.add(v, keys, block)
-		return p.object(block, "}", depth+len(keys))
+		block := &Value{Kind: Object, Offset: offset, Block: true}
+		p.addBlock(v, keys, block)
+		return p.parseObject(block, "}", depth+len(keys))
 	case len(keys) == 1 && (p.is("=") || p.is(":")):
 		if err := p.advance(); err != nil {
 			return err
 		}
-		value, err := p.value(depth + 1)
-		v.Members = append(v.Members, Member{keys[0].text, keys[0].at, value})
+		value, err := p.parseValue(depth + 1)
+		v.Members = append(v.Members, Member{keys[0].text, keys[0].offset, value})
 		return err
 	}
-	return fail(p.token.at, "expected = or { after %q, found %v", keys[len(keys)-1].text, p.token)
+	return errorAt(p.token.offset, "expected = or { after %q, found %v", keys[len(keys)-1].text, p.token)
 }
 
-// add puts a block where JSON would have it: several of one key are a list, and
+// addBlock puts a block where JSON would have it: several of one key are a list, and
 // a label is a key of its own.
-func (p *parser) add(v *Value, keys []token, block *Value) {
+func (p *parser) addBlock(v *Value, keys []token, block *Value) {
 	key := keys[0]
-	where := place{v, key.text}
+	id := blockKey{v, key.text}
 	if len(keys) > 1 {
-		where.key += "\x00" // blocks with and without a label do not mix
+		id.key += "\x00" // blocks with and without a label do not mix
 	}
-	i, again := p.blocks[where]
-	if !again {
+	i, exists := p.blocks[id]
+	if !exists {
 		i = len(v.Members)
-		p.blocks[where] = i
-		v.Members = append(v.Members, Member{Key: key.text, At: key.at})
+		p.blocks[id] = i
+		v.Members = append(v.Members, Member{Key: key.text, Offset: key.offset})
 	}
 	m := &v.Members[i]
 	switch {
 	case len(keys) > 1:
-		if !again {
-			m.Value = &Value{Kind: Object, At: key.at}
+		if !exists {
+			m.Value = &Value{Kind: Object, Offset: key.offset}
 		}
-		p.add(m.Value, keys[1:], block)
-	case !again:
+		p.addBlock(m.Value, keys[1:], block)
+	case !exists:
 		m.Value = block
 	case m.Value.Kind == List:
 		m.Value.Items = append(m.Value.Items, block)
 	default:
-		m.Value = &Value{Kind: List, At: m.Value.At, Items: []*Value{m.Value, block}}
+		m.Value = &Value{Kind: List, Offset: m.Value.Offset, Items: []*Value{m.Value, block}}
 	}
 }
 
-func (p *parser) tooDeep(at, depth int) error {
+func (p *parser) checkDepth(offset, depth int) error {
 	if depth > MaxDepth {
-		return fail(at, "more than %d objects and lists inside each other", MaxDepth)
+		return errorAt(offset, "more than %d objects and lists inside each other", MaxDepth)
 	}
 	return nil
 }
 
-// value reads what stands after "=", or in a list.
-func (p *parser) value(depth int) (*Value, error) {
+// parseValue reads what stands after "=", or in a list.
+func (p *parser) parseValue(depth int) (*Value, error) {
 	t := p.token
-	v := &Value{At: t.at, Text: t.text}
+	v := &Value{Offset: t.offset, Text: t.text}
 	switch {
-	case t.kind == text:
+	case t.kind == tokenString:
 		v.Kind = String
-	case t.kind == number:
+	case t.kind == tokenNumber:
 		v.Kind = Number
-	case t.kind == word && (t.text == "true" || t.text == "false"):
+	case t.kind == tokenWord && (t.text == "true" || t.text == "false"):
 		v.Kind, v.True, v.Text = Bool, t.text == "true", ""
-	case t.kind == word && t.text == "null":
+	case t.kind == tokenWord && t.text == "null":
 		v.Text = ""
-	case t.kind == word:
-		return nil, fail(t.at, "texts stand in double quotes: %q", t.text)
+	case t.kind == tokenWord:
+		return nil, errorAt(t.offset, "texts stand in double quotes: %q", t.text)
 	case p.is("{"), p.is("["):
-		return p.nested(depth)
+		return p.parseComposite(depth)
 	default:
-		return nil, fail(t.at, "expected a value, found %v", t)
+		return nil, errorAt(t.offset, "expected a value, found %v", t)
 	}
 	return v, p.advance()
 }
 
-// nested reads an object in braces, or a list in brackets.
-func (p *parser) nested(depth int) (*Value, error) {
-	v := &Value{Kind: Object, At: p.token.at}
-	if err := p.tooDeep(v.At, depth); err != nil {
+// parseComposite reads an object in braces, or a list in brackets.
+func (p *parser) parseComposite(depth int) (*Value, error) {
+	v := &Value{Kind: Object, Offset: p.token.offset}
+	if err := p.checkDepth(v.Offset, depth); err != nil {
 		return nil, err
 	}
-	list := p.is("[")
+	isList := p.is("[")
 	if err := p.advance(); err != nil {
 		return nil, err
 	}
-	if !list {
-		return v, p.object(v, "}", depth)
+	if !isList {
+		return v, p.parseObject(v, "}", depth)
 	}
 	v.Kind = List
 	for !p.is("]") {
-		item, err := p.value(depth + 1)
+		item, err := p.parseValue(depth + 1)
 		if err != nil {
 			return nil, err
 		}
@@ -209,7 +209,7 @@ func (p *parser) nested(depth int) (*Value, error) {
 			break
 		}
 		if !p.is(",") {
-			return nil, fail(p.token.at, "expected a comma or ] in the list, found %v", p.token)
+			return nil, errorAt(p.token.offset, "expected a comma or ] in the list, found %v", p.token)
 		}
 		if err := p.advance(); err != nil {
 			return nil, err

@@ -30,7 +30,7 @@ func (k Kind) String() string {
 // A Value is a value of the tree, with its place in the text.
 type Value struct {
 	Kind    Kind
-	At      int      // offset of its first byte
+	Offset  int      // offset of its first byte
 	Text    string   // a string's text; a number's digits, as JSON writes them
 	True    bool     // a boolean
 	Items   []*Value // of a list
@@ -40,9 +40,9 @@ type Value struct {
 
 // A Member is a key of an object with its value.
 type Member struct {
-	Key   string
-	At    int // offset of the key
-	Value *Value
+	Key    string
+	Offset int // offset of the key
+	Value  *Value
 }
 
 // String describes the value for an error message.
@@ -85,7 +85,7 @@ func (v *Value) MarshalJSON() ([]byte, error) {
 
 // An Error says what is wrong at a place of the text.
 type Error struct {
-	At      int // offset
+	Offset  int // offset
 	Problem string
 }
 

@@ -40,7 +40,7 @@ type Distribution struct {
 }
 
 // Since adds the time since begun.
-func (d *Distribution) Since(begun time.Time) { d.Add(time.Since(begun)) }
+func (d *Distribution) Since(start time.Time) { d.Add(time.Since(start)) }
 
 // Add adds a time. A negative time, which a clock that was set can give, counts
 // as 0.
@@ -81,8 +81,8 @@ func bucketOf(t time.Duration) int {
 	return shift*width + int(t>>shift)
 }
 
-// longest returns the longest time that falls into a bucket.
-func longest(bucket int) time.Duration {
+// upperBound returns the longest time that falls into a bucket.
+func upperBound(bucket int) time.Duration {
 	if bucket < width {
 		return time.Duration(bucket)
 	}
@@ -95,13 +95,13 @@ type Summary struct {
 	Count    uint64
 	Sum      time.Duration
 	Min, Max time.Duration
-	counts   []count // of the buckets that are not empty, in order
+	counts   []bucketCount // of the buckets that are not empty, in order
 }
 
-// count is the content of one bucket.
-type count struct {
-	longest time.Duration
-	n       uint64
+// bucketCount is the content of one bucket.
+type bucketCount struct {
+	upperBound time.Duration
+	n          uint64
 }
 
 // Summary returns what was counted so far. A time that is added meanwhile may
@@ -116,7 +116,7 @@ func (d *Distribution) Summary() *Summary {
 		}
 		for j := range r {
 			if n := r[j].Load(); n > 0 {
-				s.counts = append(s.counts, count{min(longest(i*width+j), s.Max), n})
+				s.counts = append(s.counts, bucketCount{min(upperBound(i*width+j), s.Max), n})
 				s.Count += n
 			}
 		}
@@ -139,7 +139,7 @@ func (s *Summary) Stddev() time.Duration {
 	}
 	squares, mean := 0.0, float64(s.Mean())
 	for _, c := range s.counts {
-		squares += float64(c.n) * math.Pow(float64(c.longest)-mean, 2)
+		squares += float64(c.n) * math.Pow(float64(c.upperBound)-mean, 2)
 	}
 	return time.Duration(math.Sqrt(squares / float64(s.Count)))
 }
@@ -152,7 +152,7 @@ func (s *Summary) Quantile(q float64) time.Duration {
 	seen := uint64(0)
 	for _, c := range s.counts {
 		if seen += c.n; seen >= rank {
-			return c.longest
+			return c.upperBound
 		}
 	}
 	return s.Max

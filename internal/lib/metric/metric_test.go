@@ -51,10 +51,10 @@ func TestAnEmptyDistributionIsZero(t *testing.T) {
 	}
 }
 
-func TestEveryTimeFallsIntoOneBucket(t *testing.T) {
+func TestBucketsAreContiguous(t *testing.T) {
 	const buckets = rows * width
 	for b := range buckets - 1 {
-		if last := longest(b); bucketOf(last) != b || bucketOf(last+1) != b+1 {
+		if last := upperBound(b); bucketOf(last) != b || bucketOf(last+1) != b+1 {
 			t.Fatalf("%d ns is in bucket %d and the next time in %d, want %d and %d", last, bucketOf(last), bucketOf(last+1), b, b+1)
 		}
 	}

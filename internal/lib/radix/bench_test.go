@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// million returns n keys like those of a store: directories, then an ID.
-func million(n int) []string {
+// randomKeys returns n keys like those of a store: directories, then an ID.
+func randomKeys(n int) []string {
 	rng := rand.New(rand.NewPCG(4, 4))
 	keys := make([]string, n)
 	for i := range keys {
@@ -17,7 +17,7 @@ func million(n int) []string {
 	return keys
 }
 
-func filled(keys []string, batch int) Tree[*int] {
+func buildTree(keys []string, batch int) Tree[*int] {
 	tree, value := New[*int](), new(int)
 	for len(keys) > 0 {
 		n := min(batch, len(keys))
@@ -32,20 +32,20 @@ func filled(keys []string, batch int) Tree[*int] {
 }
 
 func BenchmarkInsert(b *testing.B) {
-	keys := million(1_000_000)
+	keys := randomKeys(1_000_000)
 	for _, batch := range []int{1, 64} {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) {
 			b.ReportAllocs()
 			for done := 0; done < b.N; done += len(keys) {
-				filled(keys[:min(len(keys), b.N-done)], batch)
+				buildTree(keys[:min(len(keys), b.N-done)], batch)
 			}
 		})
 	}
 }
 
 func BenchmarkGet(b *testing.B) {
-	keys := million(1_000_000)
-	tree := filled(keys, 64)
+	keys := randomKeys(1_000_000)
+	tree := buildTree(keys, 64)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		if _, ok := tree.Get(keys[i%len(keys)], nil); !ok {
@@ -55,8 +55,8 @@ func BenchmarkGet(b *testing.B) {
 }
 
 func BenchmarkGetAndWatch(b *testing.B) {
-	keys := million(100_000)
-	tree := filled(keys, 64)
+	keys := randomKeys(100_000)
+	tree := buildTree(keys, 64)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		w := NewWaiter(nil)
@@ -66,7 +66,7 @@ func BenchmarkGetAndWatch(b *testing.B) {
 }
 
 func BenchmarkScan1000(b *testing.B) {
-	tree := filled(million(1_000_000), 64)
+	tree := buildTree(randomKeys(1_000_000), 64)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		n := 0
@@ -84,7 +84,7 @@ func BenchmarkScan1000(b *testing.B) {
 func BenchmarkWriteBesideWaiters(b *testing.B) {
 	for _, waiters := range []int{0, 10_000} {
 		b.Run(fmt.Sprint(waiters), func(b *testing.B) {
-			tree := filled(million(10_000), 64)
+			tree := buildTree(randomKeys(10_000), 64)
 			txn := tree.Txn()
 			txn.Insert("app/000/busy", new(int))
 			tree = txn.Commit()
@@ -107,13 +107,13 @@ func BenchmarkWriteBesideWaiters(b *testing.B) {
 // BenchmarkMemory reports the bytes of an entry beyond its key and value, for
 // a tree of a million.
 func BenchmarkMemory(b *testing.B) {
-	keys := million(1_000_000)
+	keys := randomKeys(1_000_000)
 	for _, batch := range []int{1, 64, len(keys)} {
 		b.Run(fmt.Sprintf("batch=%d", batch), func(b *testing.B) {
 			for b.Loop() {
-				before := heap()
-				tree := filled(keys, batch)
-				b.ReportMetric(float64(heap()-before)/float64(len(keys)), "B/entry")
+				before := heapAlloc()
+				tree := buildTree(keys, batch)
+				b.ReportMetric(float64(heapAlloc()-before)/float64(len(keys)), "B/entry")
 				runtime.KeepAlive(tree)
 			}
 		})
@@ -121,7 +121,7 @@ func BenchmarkMemory(b *testing.B) {
 	runtime.KeepAlive(keys)
 }
 
-func heap() int64 {
+func heapAlloc() int64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.GC()

@@ -28,11 +28,11 @@ func (t Tree[V]) check(tb testing.TB) {
 			if c.label != c.node.prefix[0] || i > 0 && n.children[i-1].label >= c.label {
 				tb.Fatalf("children of %q are out of order at %q", path, c.node.prefix)
 			}
-			under := visit(c.node, path)
-			if under != int(c.size) {
-				tb.Fatalf("%d entries are under %q, counted are %d", under, path+c.node.prefix, c.size)
+			childSize := visit(c.node, path)
+			if childSize != int(c.size) {
+				tb.Fatalf("%d entries are under %q, counted are %d", childSize, path+c.node.prefix, c.size)
 			}
-			size += under
+			size += childSize
 		}
 		return size
 	}
@@ -44,8 +44,8 @@ func (t Tree[V]) check(tb testing.TB) {
 	}
 }
 
-// waiting returns the number of registrations in all lists of the tree.
-func (t Tree[V]) waiting() int {
+// numRegistrations returns the number of registrations in all lists of the tree.
+func (t Tree[V]) numRegistrations() int {
 	total := 0
 	var visit func(n *node[V])
 	visit = func(n *node[V]) {
@@ -72,14 +72,14 @@ func (t Tree[V]) waiting() int {
 // the value if it has one and a star if it is not part of old.
 func (t Tree[V]) draw(old Tree[V]) string {
 	shared := map[*node[V]]bool{}
-	var note func(n *node[V])
-	note = func(n *node[V]) {
+	var markShared func(n *node[V])
+	markShared = func(n *node[V]) {
 		shared[n] = true
 		for _, c := range n.children {
-			note(c.node)
+			markShared(c.node)
 		}
 	}
-	note(old.root)
+	markShared(old.root)
 	var b strings.Builder
 	var visit func(n *node[V], depth int)
 	visit = func(n *node[V], depth int) {

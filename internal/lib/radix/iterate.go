@@ -9,7 +9,7 @@ import (
 // which may be nil, fires when one of them is written, deleted or created. The
 // call registers w, however far the caller iterates.
 func (t Tree[V]) All(prefix string, w *Waiter) iter.Seq2[string, V] {
-	n := t.start(prefix, w)
+	n := t.watchPrefix(prefix, w)
 	return func(yield func(string, V) bool) { n.walk(yield) }
 }
 
@@ -18,9 +18,9 @@ func (t Tree[V]) All(prefix string, w *Waiter) iter.Seq2[string, V] {
 // that needs to be exact must look at the values. The time that it takes is
 // proportional to the number of changes since the date, not to the size of the
 // tree.
-func (t Tree[V]) Since(date uint64, prefix string, w *Waiter) iter.Seq2[string, V] {
-	n := t.start(prefix, w)
-	return func(yield func(string, V) bool) { n.walkSince(date, yield) }
+func (t Tree[V]) Since(timestamp uint64, prefix string, w *Waiter) iter.Seq2[string, V] {
+	n := t.watchPrefix(prefix, w)
+	return func(yield func(string, V) bool) { n.walkSince(timestamp, yield) }
 }
 
 // Range iterates over the entries with from <= key < to, in key order. If to is
@@ -33,12 +33,12 @@ func (t Tree[V]) Range(from, to string) iter.Seq2[string, V] {
 	}
 }
 
-// start registers w for prefix and returns the top node of its entries, or nil.
-func (t Tree[V]) start(prefix string, w *Waiter) *node[V] {
+// watchPrefix registers w for prefix and returns the top node of its entries, or nil.
+func (t Tree[V]) watchPrefix(prefix string, w *Waiter) *node[V] {
 	if w != nil {
 		w.register(prefix, anyWithPrefix, listFor(t.root, prefix, anyWithPrefix))
 	}
-	return t.root.top(prefix)
+	return t.root.subtree(prefix)
 }
 
 // walk yields all entries under n in order, and returns whether to go on.
@@ -59,15 +59,15 @@ func (n *node[V]) walk(yield func(string, V) bool) bool {
 
 // walkSince is walk without the nodes that are not newer than the date. Nothing
 // below them is newer either, because a write copies all nodes on its path.
-func (n *node[V]) walkSince(date uint64, yield func(string, V) bool) bool {
-	if n == nil || n.owner.date <= date {
+func (n *node[V]) walkSince(timestamp uint64, yield func(string, V) bool) bool {
+	if n == nil || n.owner.timestamp <= timestamp {
 		return true
 	}
 	if n.leaf != nil && !yield(n.leaf.key, n.leaf.value) {
 		return false
 	}
 	for _, c := range n.children {
-		if !c.node.walkSince(date, yield) {
+		if !c.node.walkSince(timestamp, yield) {
 			return false
 		}
 	}

@@ -42,40 +42,40 @@ func (o oracle) longestPrefix(s string) (string, bool) {
 type keyspace struct {
 	rng      *rand.Rand
 	alphabet string
-	most     int // bytes of a key
+	maxLen   int // bytes of a key
 }
 
 func (k keyspace) key() string {
-	b := make([]byte, k.rng.IntN(k.most+1))
+	b := make([]byte, k.rng.IntN(k.maxLen+1))
 	for i := range b {
 		b[i] = k.alphabet[k.rng.IntN(len(k.alphabet))]
 	}
 	return string(b)
 }
 
-// step makes one random change to the transaction and to the oracle.
-func step(t *testing.T, k keyspace, txn *Txn[int], o oracle) {
+// applyRandomOp makes one random change to the transaction and to the oracle.
+func applyRandomOp(t *testing.T, k keyspace, txn *Txn[int], o oracle) {
 	key := k.key()
 	switch n := k.rng.IntN(100); {
 	case n < 60:
 		v := k.rng.Int()
-		was, existed := txn.Insert(key, v)
-		if want, ok := o[key]; existed != ok || was != want {
-			t.Fatalf("Insert(%q) = %d, %v, want %d, %v", key, was, existed, want, ok)
+		old, existed := txn.Insert(key, v)
+		if want, ok := o[key]; existed != ok || old != want {
+			t.Fatalf("Insert(%q) = %d, %v, want %d, %v", key, old, existed, want, ok)
 		}
 		o[key] = v
 	case n < 98:
-		was, existed := txn.Delete(key)
-		if want, ok := o[key]; existed != ok || was != want {
-			t.Fatalf("Delete(%q) = %d, %v, want %d, %v", key, was, existed, want, ok)
+		old, existed := txn.Delete(key)
+		if want, ok := o[key]; existed != ok || old != want {
+			t.Fatalf("Delete(%q) = %d, %v, want %d, %v", key, old, existed, want, ok)
 		}
 		delete(o, key)
 	default:
-		gone := o.keys(func(s string) bool { return strings.HasPrefix(s, key) })
+		deleted := o.keys(func(s string) bool { return strings.HasPrefix(s, key) })
 		removed := txn.DeletePrefix(key)
 		removed.check(t)
-		expect(t, "DeletePrefix", removed.All("", nil), gone, o)
-		for _, s := range gone {
+		checkIter(t, "DeletePrefix", removed.All("", nil), deleted, o)
+		for _, s := range deleted {
 			delete(o, s)
 		}
 	}
@@ -84,8 +84,8 @@ func step(t *testing.T, k keyspace, txn *Txn[int], o oracle) {
 	}
 }
 
-func TestWithoutLeavesTheOthers(t *testing.T) {
-	k := keyspace{rng: rand.New(rand.NewPCG(5, 5)), alphabet: "abc", most: 5}
+func TestWithoutKeepsOtherEntries(t *testing.T) {
+	k := keyspace{rng: rand.New(rand.NewPCG(5, 5)), alphabet: "abc", maxLen: 5}
 	for range 3000 {
 		o, txn := oracle{}, New[int]().Txn()
 		for range k.rng.IntN(40) {
@@ -94,12 +94,12 @@ func TestWithoutLeavesTheOthers(t *testing.T) {
 			o[key] = v
 		}
 		tree := txn.Commit()
-		most := k.rng.IntN(5)
-		left := tree.Without(func(key string, v int) bool { return v < most && v == o[key] })
-		left.check(t)
-		expect(t, "Without", left.All("", nil), o.keys(func(key string) bool { return o[key] >= most }), o)
+		threshold := k.rng.IntN(5)
+		remaining := tree.Without(func(key string, v int) bool { return v < threshold && v == o[key] })
+		remaining.check(t)
+		checkIter(t, "Without", remaining.All("", nil), o.keys(func(key string) bool { return o[key] >= threshold }), o)
 		tree.check(t)
-		expect(t, "All", tree.All("", nil), o.keys(func(string) bool { return true }), o)
+		checkIter(t, "All", tree.All("", nil), o.keys(func(string) bool { return true }), o)
 	}
 }
 
@@ -121,19 +121,19 @@ func compare(t *testing.T, k keyspace, tree Tree[int], o oracle) {
 	}
 	prefixed := o.keys(func(s string) bool { return strings.HasPrefix(s, key) })
 	ranged := o.keys(func(s string) bool { return s >= key && (to == "" || s < to) })
-	expect(t, "All", tree.All(key, nil), prefixed, o)
-	expect(t, "Range", tree.Range(key, to), ranged, o)
+	checkIter(t, "All", tree.All(key, nil), prefixed, o)
+	checkIter(t, "Range", tree.Range(key, to), ranged, o)
 }
 
-// expect compares an iteration with the wanted keys, and then does it once more
+// checkIter compares an iteration with the wanted keys, and then does it once more
 // and stops half-way.
-func expect(t *testing.T, what string, seq iter.Seq2[string, int], want []string, o oracle) {
+func checkIter(t *testing.T, op string, seq iter.Seq2[string, int], want []string, o oracle) {
 	t.Helper()
 	for _, stop := range []int{len(want), len(want) / 2} {
 		var got []string
 		for k, v := range seq {
 			if v != o[k] {
-				t.Fatalf("%s: %q = %d, want %d", what, k, v, o[k])
+				t.Fatalf("%s: %q = %d, want %d", op, k, v, o[k])
 			}
 			got = append(got, k)
 			if len(got) == stop {
@@ -141,14 +141,14 @@ func expect(t *testing.T, what string, seq iter.Seq2[string, int], want []string
 			}
 		}
 		if stop > 0 && !slices.Equal(got, want[:stop]) {
-			t.Fatalf("%s = %q, want %q", what, got, want[:stop])
+			t.Fatalf("%s = %q, want %q", op, got, want[:stop])
 		}
 	}
 }
 
-// long multiplies the number of random operations: with RADIX_LONG=20 the tests
+// longFactor multiplies the number of random operations: with RADIX_LONG=20 the tests
 // make some twenty million. Each factor has its own seed.
-func long(tb testing.TB) int {
+func longFactor(tb testing.TB) int {
 	n, err := strconv.Atoi(cmp.Or(os.Getenv("RADIX_LONG"), "1"))
 	if err != nil || n < 1 {
 		tb.Fatalf("RADIX_LONG=%q is no factor", os.Getenv("RADIX_LONG"))
@@ -160,7 +160,7 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		alphabet string
-		most     int
+		maxLen   int
 		txns     int
 		ops      int // of a transaction
 	}{
@@ -171,22 +171,22 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			rng := rand.New(rand.NewPCG(uint64(long(t)), uint64(tc.ops)))
-			k := keyspace{rng: rng, alphabet: tc.alphabet, most: tc.most}
+			rng := rand.New(rand.NewPCG(uint64(longFactor(t)), uint64(tc.ops)))
+			k := keyspace{rng: rng, alphabet: tc.alphabet, maxLen: tc.maxLen}
 			tree, o := New[int](), oracle{}
 			var kept Tree[int] // an old version, which must stay as it was
 			var keptOracle oracle
-			for i := range tc.txns * long(t) / testdepth.Pick(25, 4, 1) {
+			for i := range tc.txns * longFactor(t) / testdepth.Pick(25, 4, 1) {
 				if i%100 == 0 {
 					if keptOracle != nil {
 						compare(t, k, kept, keptOracle)
-						expect(t, "old version", kept.All("", nil), keptOracle.keys(func(string) bool { return true }), keptOracle)
+						checkIter(t, "old version", kept.All("", nil), keptOracle.keys(func(string) bool { return true }), keptOracle)
 					}
 					kept, keptOracle = tree, maps.Clone(o)
 				}
 				txn := tree.Txn()
 				for range tc.ops {
-					step(t, k, &txn, o)
+					applyRandomOp(t, k, &txn, o)
 				}
 				tree = txn.Commit()
 				if i%10 == 0 {
@@ -197,17 +197,17 @@ func TestTreeAgreesWithASortedMap(t *testing.T) {
 	}
 }
 
-func TestTransactionIsDroppedWithoutTrace(t *testing.T) {
-	k := keyspace{rng: rand.New(rand.NewPCG(2, 2)), alphabet: "ab", most: 6}
+func TestAbortedTransactionHasNoEffect(t *testing.T) {
+	k := keyspace{rng: rand.New(rand.NewPCG(2, 2)), alphabet: "ab", maxLen: 6}
 	txn, o := New[int]().Txn(), oracle{}
 	for range 200 {
-		step(t, k, &txn, o)
+		applyRandomOp(t, k, &txn, o)
 	}
 	tree := txn.Commit()
 	for range 100 {
-		dropped, lost := tree.Txn(), maps.Clone(o)
+		aborted, scratch := tree.Txn(), maps.Clone(o)
 		for range 50 {
-			step(t, k, &dropped, lost)
+			applyRandomOp(t, k, &aborted, scratch)
 		}
 		compare(t, k, tree, o)
 	}
@@ -272,6 +272,6 @@ func FuzzTree(f *testing.F) {
 			tree = txn.Commit()
 			tree.check(t)
 		}
-		expect(t, "All", tree.All("", nil), o.keys(func(string) bool { return true }), o)
+		checkIter(t, "All", tree.All("", nil), o.keys(func(string) bool { return true }), o)
 	})
 }

@@ -11,31 +11,31 @@ import (
 
 func TestScripts(t *testing.T) {
 	script.RunDir(t, "testdata", "*.txt", func(t *testing.T) func(script.Command) string {
-		p := &player{t: t, tree: New[int]()}
+		p := &scriptRunner{t: t, tree: New[int]()}
 		return p.run
 	})
 }
 
-// player runs the commands of a script on a tree.
-type player struct {
+// scriptRunner runs the commands of a script on a tree.
+type scriptRunner struct {
 	t       *testing.T
 	tree    Tree[int]
-	waiters []named
+	waiters []namedWaiter
 }
 
-// named is a waiter of the script that has not fired yet.
-type named struct {
-	what string
+// namedWaiter is a waiter of the script that has not fired yet.
+type namedWaiter struct {
+	name string
 	w    *Waiter
 }
 
-func (p *player) run(c script.Command) string {
+func (p *scriptRunner) run(c script.Command) string {
 	switch c.Verb {
 	case "txn":
 		return p.txn(c.Args)
 	case "get", "all":
 		w := NewWaiter(nil)
-		p.waiters = append(p.waiters, named{c.Verb + " " + c.Arg(0), w})
+		p.waiters = append(p.waiters, namedWaiter{c.Verb + " " + c.Arg(0), w})
 		if c.Verb == "get" {
 			p.tree.Get(c.Arg(0), w)
 		} else {
@@ -43,7 +43,7 @@ func (p *player) run(c script.Command) string {
 		}
 		return ""
 	case "where":
-		return p.where()
+		return p.describeWaiters()
 	}
 	return "unknown verb " + c.Verb
 }
@@ -51,14 +51,14 @@ func (p *player) run(c script.Command) string {
 // txn makes changes, "+key", "-key" or "*prefix", in one transaction. It shows
 // the next version, with a star after each node that the version before does
 // not share, and the waiters that woke up.
-func (p *player) txn(changes []string) string {
+func (p *scriptRunner) txn(changes []string) string {
 	old := p.tree
 	p.tree = commit(old, changes...)
 	p.tree.check(p.t)
 	out := p.tree.draw(old)
-	p.waiters = slices.DeleteFunc(p.waiters, func(n named) bool {
+	p.waiters = slices.DeleteFunc(p.waiters, func(n namedWaiter) bool {
 		if n.w.Fired() {
-			out += "wakes " + n.what + "\n"
+			out += "wakes " + n.name + "\n"
 			n.w.Stop()
 		}
 		return n.w.Fired()
@@ -66,12 +66,12 @@ func (p *player) txn(changes []string) string {
 	return out
 }
 
-// where shows each node that has waiters, and in which list they are.
-func (p *player) where() string {
+// describeWaiters shows each node that has waiters, and in which list they are.
+func (p *scriptRunner) describeWaiters() string {
 	var b strings.Builder
-	show := func(path, what string, l *list) {
+	show := func(path, listName string, l *waitList) {
 		if l != nil && len(l.regs) > 0 {
-			fmt.Fprintf(&b, "%q %s:", path, what)
+			fmt.Fprintf(&b, "%q %s:", path, listName)
 			for _, r := range l.regs {
 				fmt.Fprintf(&b, " %q", r.key)
 			}

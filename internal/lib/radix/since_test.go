@@ -10,29 +10,29 @@ import (
 // Since finds everything that was written after a date, in order, after any
 // sequence of changes that split and join edges. It finds nothing that is not
 // in the tree.
-func TestSinceFindsAllThatIsNewer(t *testing.T) {
-	for _, most := range []int{3, 7} {
-		k := keyspace{rng: rand.New(rand.NewPCG(8, uint64(most))), alphabet: "abc", most: most}
+func TestSinceFindsAllNewerEntries(t *testing.T) {
+	for _, maxLen := range []int{3, 7} {
+		k := keyspace{rng: rand.New(rand.NewPCG(8, uint64(maxLen))), alphabet: "abc", maxLen: maxLen}
 		tree, written := New[int](), map[string]uint64{}
-		for date := uint64(1); date < 5000; {
+		for timestamp := uint64(1); timestamp < 5000; {
 			txn := tree.Txn()
 			o := oracle{}
 			for key, v := range tree.All("", nil) {
 				o[key] = v
 			}
-			before := date
+			before := timestamp
 			for range 1 + k.rng.IntN(5) {
-				date++
-				step(t, k, &txn, o)
-				txn.Date(date)
+				timestamp++
+				applyRandomOp(t, k, &txn, o)
+				txn.SetTimestamp(timestamp)
 			}
 			for key, v := range o {
-				if was, ok := tree.Get(key, nil); !ok || was != v {
-					written[key] = date // at the latest
+				if old, ok := tree.Get(key, nil); !ok || old != v {
+					written[key] = timestamp // at the latest
 				}
 			}
 			tree = txn.Commit()
-			tree.checkDates(t)
+			tree.checkTimestamps(t)
 			since, prefix := before-k.rng.Uint64N(min(before, 20)), k.key()
 			var got []string
 			for key, v := range tree.Since(since, prefix, nil) {
@@ -53,14 +53,14 @@ func TestSinceFindsAllThatIsNewer(t *testing.T) {
 	}
 }
 
-// checkDates fails the test if a node is older than one below it.
-func (t Tree[V]) checkDates(tb testing.TB) {
+// checkTimestamps fails the test if a node is older than one below it.
+func (t Tree[V]) checkTimestamps(tb testing.TB) {
 	tb.Helper()
 	var visit func(n *node[V])
 	visit = func(n *node[V]) {
 		for _, c := range n.children {
-			if c.node.owner.date > n.owner.date {
-				tb.Fatalf("node %q of %d is above %q of %d", n.prefix, n.owner.date, c.node.prefix, c.node.owner.date)
+			if c.node.owner.timestamp > n.owner.timestamp {
+				tb.Fatalf("node %q of %d is above %q of %d", n.prefix, n.owner.timestamp, c.node.prefix, c.node.owner.timestamp)
 			}
 			visit(c.node)
 		}
@@ -69,19 +69,19 @@ func (t Tree[V]) checkDates(tb testing.TB) {
 }
 
 // After one write among a thousand entries, Since visits only the path to it.
-func TestSinceSkipsWhatHasNotChanged(t *testing.T) {
+func TestSinceSkipsUnchangedEntries(t *testing.T) {
 	tree := New[*int]()
 	txn := tree.Txn()
-	for _, key := range million(1000) {
+	for _, key := range randomKeys(1000) {
 		txn.Insert(key, nil)
 	}
 	txn.Insert("app/", nil)
-	txn.Date(7)
+	txn.SetTimestamp(7)
 	tree = txn.Commit()
 	txn = tree.Txn()
 	txn.Insert("app/new", nil)
-	txn.Date(8)
-	txn.Date(6) // the newest counts
+	txn.SetTimestamp(8)
+	txn.SetTimestamp(6) // the newest counts
 	tree = txn.Commit()
 	for since, want := range map[uint64]int{6: 1002, 7: 2, 8: 0} {
 		got := 0
@@ -95,10 +95,10 @@ func TestSinceSkipsWhatHasNotChanged(t *testing.T) {
 }
 
 // Entries of a transaction without a date may be new for every caller.
-func TestWritesWithoutADateAreNewerThanAnyDate(t *testing.T) {
+func TestWritesWithoutTimestampAreAlwaysNew(t *testing.T) {
 	txn := New[int]().Txn()
 	txn.Insert("a", 1)
-	for key := range txn.Commit().Since(undated-1, "", nil) {
+	for key := range txn.Commit().Since(noTimestamp-1, "", nil) {
 		if key == "a" {
 			return
 		}

@@ -50,7 +50,7 @@ func (n *node[V]) size() (size uint32) {
 type leaf[V any] struct {
 	key   string
 	value V
-	watch atomic.Pointer[list] // nil until somebody waits for this key
+	watch atomic.Pointer[waitList] // nil until somebody waits for this key
 }
 
 // New returns an empty tree.
@@ -59,9 +59,9 @@ func New[V any]() Tree[V] { return Tree[V]{root: &node[V]{owner: new(owner)}} }
 // Len returns the number of keys in the tree.
 func (t Tree[V]) Len() int { return int(t.root.size()) }
 
-// part returns a tree of the entries whose keys begin with prefix. It shares
+// filterPrefix returns a tree of the entries whose keys begin with prefix. It shares
 // their nodes with t.
-func (t Tree[V]) part(prefix string) Tree[V] {
+func (t Tree[V]) filterPrefix(prefix string) Tree[V] {
 	n, rest := t.root.descend(prefix)
 	path := prefix
 	if rest != "" {
@@ -112,15 +112,15 @@ func (t Tree[V]) LongestPrefix(s string) (key string, value V, ok bool) {
 // child returns the child whose prefix begins with the first byte of rest, and
 // its position. If there is no such child, c is nil and at is where it would
 // belong.
-func (n *node[V]) child(rest string) (at int, c *node[V]) {
+func (n *node[V]) child(rest string) (pos int, c *node[V]) {
 	if rest == "" {
 		return 0, nil
 	}
-	at = sort.Search(len(n.children), func(i int) bool { return n.children[i].label >= rest[0] })
-	if at < len(n.children) && n.children[at].label == rest[0] {
-		return at, n.children[at].node
+	pos = sort.Search(len(n.children), func(i int) bool { return n.children[i].label >= rest[0] })
+	if pos < len(n.children) && n.children[pos].label == rest[0] {
+		return pos, n.children[pos].node
 	}
-	return at, nil
+	return pos, nil
 }
 
 // descend returns the deepest node under n whose path is a prefix of key, and
@@ -135,10 +135,10 @@ func (n *node[V]) descend(key string) (deepest *node[V], rest string) {
 	}
 }
 
-// top returns the topmost node under n whose path begins with prefix. All keys
+// subtree returns the topmost node under n whose path begins with prefix. All keys
 // that begin with prefix are under this node. top returns nil if there is no
 // such key, except that an empty prefix always gives n.
-func (n *node[V]) top(prefix string) *node[V] {
+func (n *node[V]) subtree(prefix string) *node[V] {
 	n, rest := n.descend(prefix)
 	if rest == "" {
 		return n

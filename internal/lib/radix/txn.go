@@ -15,7 +15,7 @@ type Txn[V any] struct {
 
 	next        Tree[V]
 	*changes[V] // nil if there are none
-	date        uint64
+	timestamp   uint64
 	committed   bool
 }
 
@@ -25,9 +25,9 @@ type changes[V any] struct {
 	owner *owner
 
 	// Parts of the old version that the next version no longer has.
-	nodes  []*node[V]
-	leaves []*leaf[V]
-	cuts   []*node[V] // removed with everything below them
+	nodes    []*node[V]
+	leaves   []*leaf[V]
+	subtrees []*node[V] // removed with everything below them
 
 	transient []string // keys that were created and deleted again; sorted by Commit
 }
@@ -39,24 +39,24 @@ type noCopy struct{}
 func (*noCopy) Lock()   {}
 func (*noCopy) Unlock() {}
 
-// begin allocates changes before the first change.
-func (t *Txn[V]) begin() {
+// initChanges allocates changes before the first change.
+func (t *Txn[V]) initChanges() {
 	if t.changes == nil {
-		t.changes = &changes[V]{base: t.next, owner: &owner{date: undated}, nodes: make([]*node[V], 0, usualDepth)}
+		t.changes = &changes[V]{base: t.next, owner: &owner{timestamp: noTimestamp}, nodes: make([]*node[V], 0, typicalDepth)}
 	}
 }
 
-// usualDepth is the number of nodes that a change of one key replaces in most
+// typicalDepth is the number of nodes that a change of one key replaces in most
 // trees.
-const usualDepth = 4
+const typicalDepth = 4
 
 // owner identifies a transaction by its address, and says when it happened. The
 // nodes that a transaction makes point to its owner.
-type owner struct{ date uint64 }
+type owner struct{ timestamp uint64 }
 
-// undated is the date of a transaction without a date. It is newer than any
+// noTimestamp is the date of a transaction without a date. It is newer than any
 // other.
-const undated = math.MaxUint64
+const noTimestamp = math.MaxUint64
 
 // Txn starts a transaction on t.
 func (t Tree[V]) Txn() Txn[V] { return Txn[V]{next: t} }
@@ -81,25 +81,25 @@ func (t *Txn[V]) Tree() Tree[V] { return t.next }
 // string in memory.
 func (t *Txn[V]) Insert(key string, value V) (old V, existed bool) {
 	t.mustBeOpen()
-	t.begin()
+	t.initChanges()
 	l := &leaf[V]{key: key, value: value}
-	root, was := t.insert(t.next.root, key, l)
+	root, prev := t.insert(t.next.root, key, l)
 	t.next.root = root
-	if was == nil {
+	if prev == nil {
 		return old, false
 	}
-	return was.value, true
+	return prev.value, true
 }
 
 // Delete removes key and returns its value, if key existed.
 func (t *Txn[V]) Delete(key string) (old V, existed bool) {
 	t.mustBeOpen()
-	root, was := t.remove(t.next.root, key)
-	if was == nil {
+	root, prev := t.remove(t.next.root, key)
+	if prev == nil {
 		return old, false
 	}
 	t.next.root = root
-	return was.value, true
+	return prev.value, true
 }
 
 // DeletePrefix removes every key that begins with prefix and returns a tree of
@@ -107,27 +107,27 @@ func (t *Txn[V]) Delete(key string) (old V, existed bool) {
 // transaction, however many they are.
 func (t *Txn[V]) DeletePrefix(prefix string) (removed Tree[V]) {
 	t.mustBeOpen()
-	removed = t.next.part(prefix)
+	removed = t.next.filterPrefix(prefix)
 	if removed.Len() > 0 {
-		t.begin()
+		t.initChanges()
 		t.next.root = t.removeAll(t.next.root, prefix)
 	}
 	return removed
 }
 
-// Date sets the date of the transaction's changes, for [Tree.Since]. The caller
+// SetTimestamp sets the date of the transaction's changes, for [Tree.Since]. The caller
 // chooses the unit, for example the index in a log; it must never run
 // backwards. 0 is before everything. If Date is called several times, the
 // newest date counts.
-func (t *Txn[V]) Date(date uint64) { t.date = max(t.date, date) }
+func (t *Txn[V]) SetTimestamp(timestamp uint64) { t.timestamp = max(t.timestamp, timestamp) }
 
 // Commit ends the transaction and returns the next version of the tree.
 func (t *Txn[V]) Commit() Tree[V] {
 	t.mustBeOpen()
 	t.committed = true
 	if t.changes != nil {
-		if t.date > 0 {
-			t.owner.date = t.date
+		if t.timestamp > 0 {
+			t.owner.timestamp = t.timestamp
 		}
 		slices.Sort(t.transient)
 	}
@@ -142,8 +142,8 @@ func (t *Txn[V]) mustBeOpen() {
 	}
 }
 
-// own returns n itself if this transaction made it, and else a copy.
-func (t *Txn[V]) own(n *node[V]) *node[V] {
+// writable returns n itself if this transaction made it, and else a copy.
+func (t *Txn[V]) writable(n *node[V]) *node[V] {
 	if n.owner == t.owner {
 		return n
 	}
@@ -155,36 +155,36 @@ func (t *Txn[V]) own(n *node[V]) *node[V] {
 // returns the node that takes n's place, and the leaf that l replaces, if any.
 func (t *Txn[V]) insert(n *node[V], rest string, l *leaf[V]) (*node[V], *leaf[V]) {
 	if rest == "" {
-		n = t.own(n)
-		was := n.leaf
-		if was != nil {
-			l.key = was.key // an equal string, whose memory the nodes' prefixes share
-			t.leaves = append(t.leaves, was)
+		n = t.writable(n)
+		prev := n.leaf
+		if prev != nil {
+			l.key = prev.key // an equal string, whose memory the nodes' prefixes share
+			t.leaves = append(t.leaves, prev)
 		}
 		n.leaf = l
-		return n, was
+		return n, prev
 	}
-	at, c := n.child(rest)
+	pos, c := n.child(rest)
 	if c == nil {
-		n = t.own(n)
-		n.children = slices.Insert(n.children, at, edgeTo(&node[V]{prefix: rest, leaf: l, owner: t.owner}))
+		n = t.writable(n)
+		n.children = slices.Insert(n.children, pos, edgeTo(&node[V]{prefix: rest, leaf: l, owner: t.owner}))
 		return n, nil
 	}
-	same := common(rest, c.prefix)
-	if same < len(c.prefix) {
-		c = t.split(c, same)
+	shared := commonPrefixLen(rest, c.prefix)
+	if shared < len(c.prefix) {
+		c = t.split(c, shared)
 	}
-	c, was := t.insert(c, rest[same:], l)
-	n = t.own(n)
-	n.children[at] = edgeTo(c)
-	return n, was
+	c, prev := t.insert(c, rest[shared:], l)
+	n = t.writable(n)
+	n.children[pos] = edgeTo(c)
+	return n, prev
 }
 
 // split cuts c's prefix after size bytes. It returns a new node with the first
 // part, whose only child is c with the second part. The caller adds a leaf or a
 // second child.
 func (t *Txn[V]) split(c *node[V], size int) *node[V] {
-	lower := t.own(c)
+	lower := t.writable(c)
 	shared := lower.prefix[:size]
 	lower.prefix = lower.prefix[size:]
 	return &node[V]{prefix: shared, children: []edge[V]{edgeTo(lower)}, owner: t.owner}
@@ -195,55 +195,55 @@ func (t *Txn[V]) split(c *node[V], size int) *node[V] {
 // nil if the key does not exist.
 func (t *Txn[V]) remove(n *node[V], rest string) (*node[V], *leaf[V]) {
 	if rest == "" {
-		was := n.leaf
-		if was != nil {
-			t.begin()
-			n = t.own(n)
+		prev := n.leaf
+		if prev != nil {
+			t.initChanges()
+			n = t.writable(n)
 			n.leaf = nil
-			t.removed(was)
+			t.recordRemovedLeaf(prev)
 		}
-		return n, was
+		return n, prev
 	}
-	at, c := n.child(rest)
-	if c == nil || common(rest, c.prefix) < len(c.prefix) {
+	pos, c := n.child(rest)
+	if c == nil || commonPrefixLen(rest, c.prefix) < len(c.prefix) {
 		return n, nil
 	}
-	c, was := t.remove(c, rest[len(c.prefix):])
-	if was == nil {
+	c, prev := t.remove(c, rest[len(c.prefix):])
+	if prev == nil {
 		return n, nil
 	}
-	return t.replaceChild(n, at, c), was
+	return t.replaceChild(n, pos, c), prev
 }
 
 // removeAll deletes all keys under n that begin with rest, and returns the node
 // that takes n's place. At least one such key must exist.
 func (t *Txn[V]) removeAll(n *node[V], rest string) *node[V] {
 	if rest == "" {
-		t.drop(n)
+		t.recordRemovedSubtree(n)
 		return &node[V]{prefix: n.prefix, owner: t.owner}
 	}
-	at, c := n.child(rest)
-	return t.replaceChild(n, at, t.removeAll(c, rest[min(len(rest), len(c.prefix)):]))
+	pos, c := n.child(rest)
+	return t.replaceChild(n, pos, t.removeAll(c, rest[min(len(rest), len(c.prefix)):]))
 }
 
-// drop notes that n and everything below it were removed. If this transaction
+// recordRemovedSubtree notes that n and everything below it were removed. If this transaction
 // did not make n, it made nothing below n either, so that one note is enough.
-func (t *Txn[V]) drop(n *node[V]) {
+func (t *Txn[V]) recordRemovedSubtree(n *node[V]) {
 	if n.owner != t.owner {
-		t.cuts = append(t.cuts, n)
+		t.subtrees = append(t.subtrees, n)
 		return
 	}
 	if n.leaf != nil {
-		t.removed(n.leaf)
+		t.recordRemovedLeaf(n.leaf)
 	}
 	for _, c := range n.children {
-		t.drop(c.node)
+		t.recordRemovedSubtree(c.node)
 	}
 }
 
-// removed notes that a leaf was removed, and whether its key existed only within
+// recordRemovedLeaf notes that a leaf was removed, and whether its key existed only within
 // this transaction.
-func (t *Txn[V]) removed(l *leaf[V]) {
+func (t *Txn[V]) recordRemovedLeaf(l *leaf[V]) {
 	t.leaves = append(t.leaves, l)
 	if _, ok := t.base.Get(l.key, nil); !ok {
 		t.transient = append(t.transient, l.key)
@@ -254,23 +254,23 @@ func (t *Txn[V]) removed(l *leaf[V]) {
 // removed from c. It restores the invariants: it leaves out a node that is
 // empty, and joins a node without a leaf with its only child. It returns the
 // node that takes n's place.
-func (t *Txn[V]) replaceChild(n *node[V], at int, c *node[V]) *node[V] {
-	n = t.own(n)
+func (t *Txn[V]) replaceChild(n *node[V], pos int, c *node[V]) *node[V] {
+	n = t.writable(n)
 	switch {
 	case c.leaf != nil || len(c.children) > 1:
-		n.children[at] = edgeTo(c)
+		n.children[pos] = edgeTo(c)
 	case len(c.children) == 1:
-		joined := t.own(c.children[0].node)
-		joined.prefix = c.prefix + joined.prefix
-		n.children[at] = edgeTo(joined)
+		merged := t.writable(c.children[0].node)
+		merged.prefix = c.prefix + merged.prefix
+		n.children[pos] = edgeTo(merged)
 	default:
-		n.children = slices.Delete(n.children, at, at+1)
+		n.children = slices.Delete(n.children, pos, pos+1)
 	}
 	return n
 }
 
-// common returns the length of the longest common prefix of a and b.
-func common(a, b string) int {
+// commonPrefixLen returns the length of the longest common prefix of a and b.
+func commonPrefixLen(a, b string) int {
 	n := min(len(a), len(b))
 	for i := range n {
 		if a[i] != b[i] {

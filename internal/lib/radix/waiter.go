@@ -58,30 +58,30 @@ func (w *Waiter) fire() {
 
 // register makes w wait on l for key. If l is closed, w has read an old
 // version, and fires.
-func (w *Waiter) register(key string, s scope, l *list) {
+func (w *Waiter) register(key string, s scope, l *waitList) {
 	if w.Fired() {
 		return // one change is enough
 	}
 	w.mu.Lock()
 	r := &registration{waiter: w, key: key, scope: s}
-	late := false
+	stale := false
 	if !w.stopped {
-		if late = !l.add(r); !late {
+		if stale = !l.add(r); !stale {
 			w.regs = append(w.regs, r)
 		}
 	}
 	w.mu.Unlock()
-	if late {
+	if stale {
 		w.fire()
 	}
 }
 
-// rejoin puts r, whose list was closed, on l.
-func (w *Waiter) rejoin(r *registration, l *list) {
+// reregister puts r, whose list was closed, on l.
+func (w *Waiter) reregister(r *registration, l *waitList) {
 	w.mu.Lock()
-	late := !w.stopped && !w.Fired() && !l.add(r)
+	stale := !w.stopped && !w.Fired() && !l.add(r)
 	w.mu.Unlock()
-	if late {
+	if stale {
 		w.fire()
 	}
 }

@@ -20,13 +20,13 @@ const (
 // below the node. gap lists those that wait for an absent key or prefix, which
 // would be created below the node.
 type watch struct {
-	under list
-	gap   atomic.Pointer[list]
+	under waitList
+	gap   atomic.Pointer[waitList]
 }
 
-// list holds registrations. It is closed when they fire, or when they all move
+// waitList holds registrations. It is closed when they fire, or when they all move
 // to another list.
-type list struct {
+type waitList struct {
 	path string // the node's path; only in a gap list
 
 	mu     sync.Mutex
@@ -40,43 +40,43 @@ type registration struct {
 	key    string
 	scope  scope
 
-	list *list // the list that holds it; guarded by waiter.mu
-	at   int   // its position in list.regs; guarded by list.mu
+	list *waitList // the list that holds it; guarded by waiter.mu
+	pos  int       // its position in list.regs; guarded by list.mu
 }
 
 // These take the place of a watch or a list when its node or leaf is replaced. A
 // waiter that registers there comes too late, and fires at once.
 var (
-	replacedList  = &list{closed: true}
+	replacedList  = &waitList{closed: true}
 	replacedWatch = func() *watch {
-		w := &watch{under: list{closed: true}}
+		w := &watch{under: waitList{closed: true}}
 		w.gap.Store(replacedList)
 		return w
 	}()
 )
 
 // add appends r to l and returns true, or returns false if l is closed.
-func (l *list) add(r *registration) bool {
+func (l *waitList) add(r *registration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return false
 	}
-	r.list, r.at = l, len(l.regs)
+	r.list, r.pos = l, len(l.regs)
 	l.regs = append(l.regs, r)
 	return true
 }
 
 // remove takes r out of l. The last registration moves to its position.
-func (l *list) remove(r *registration) {
+func (l *waitList) remove(r *registration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return // close has removed r already
 	}
 	last := len(l.regs) - 1
-	l.regs[r.at] = l.regs[last]
-	l.regs[r.at].at = r.at
+	l.regs[r.pos] = l.regs[last]
+	l.regs[r.pos].pos = r.pos
 	l.regs[last] = nil
 	l.regs = l.regs[:last]
 	if last == 0 {
@@ -85,7 +85,7 @@ func (l *list) remove(r *registration) {
 }
 
 // close closes the list and returns its registrations.
-func (l *list) close() []*registration {
+func (l *waitList) close() []*registration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	regs := l.regs
@@ -94,18 +94,18 @@ func (l *list) close() []*registration {
 }
 
 // listFor returns the list in which a waiter for key belongs, under root.
-func listFor[V any](root *node[V], key string, s scope) *list {
+func listFor[V any](root *node[V], key string, s scope) *waitList {
 	n, rest := root.descend(key)
 	if s == wholeKey && rest == "" && n.leaf != nil {
-		return loadOrStore(&n.leaf.watch, func() *list { return new(list) })
+		return loadOrStore(&n.leaf.watch, func() *waitList { return new(waitList) })
 	}
 	if s == anyWithPrefix {
-		if top := n.top(rest); top != nil {
+		if top := n.subtree(rest); top != nil {
 			return &top.watchers().under
 		}
 	}
 	path := key[:len(key)-len(rest)]
-	return loadOrStore(&n.watchers().gap, func() *list { return &list{path: path} })
+	return loadOrStore(&n.watchers().gap, func() *waitList { return &waitList{path: path} })
 }
 
 // watchers returns n's watch, and makes one if there is none.
@@ -115,11 +115,11 @@ func (n *node[V]) watchers() *watch {
 
 // loadOrStore returns what p points to. If p is nil, it first stores what make
 // returns. If several goroutines do so at once, all get the same value.
-func loadOrStore[T any](p *atomic.Pointer[T], make func() *T) *T {
+func loadOrStore[T any](p *atomic.Pointer[T], create func() *T) *T {
 	if v := p.Load(); v != nil {
 		return v
 	}
-	p.CompareAndSwap(nil, make())
+	p.CompareAndSwap(nil, create())
 	return p.Load()
 }
 
@@ -133,7 +133,7 @@ func (t *Txn[V]) Notify() { t.NotifySome(math.MaxInt) }
 // removed nodes. Call it until it returns true. Other transactions may happen
 // between two calls. Waiters for keys in the removed tree may sleep until the
 // last call.
-func (t *Txn[V]) NotifySome(most int) (done bool) {
+func (t *Txn[V]) NotifySome(limit int) (done bool) {
 	if !t.committed {
 		panic("radix: Notify before Commit")
 	}
@@ -141,32 +141,32 @@ func (t *Txn[V]) NotifySome(most int) (done bool) {
 		return true
 	}
 	for _, l := range t.leaves {
-		l.replace()
+		l.markReplaced()
 	}
 	for _, n := range t.nodes {
-		t.replace(n)
+		t.markReplaced(n)
 	}
 	t.leaves, t.nodes = nil, nil
-	for ; len(t.cuts) > 0; most-- {
-		if most == 0 {
+	for ; len(t.subtrees) > 0; limit-- {
+		if limit == 0 {
 			return false
 		}
-		n := t.cuts[len(t.cuts)-1]
-		t.cuts = t.cuts[:len(t.cuts)-1]
+		n := t.subtrees[len(t.subtrees)-1]
+		t.subtrees = t.subtrees[:len(t.subtrees)-1]
 		if n.leaf != nil {
-			n.leaf.replace()
+			n.leaf.markReplaced()
 		}
-		t.replace(n)
+		t.markReplaced(n)
 		for _, c := range n.children {
-			t.cuts = append(t.cuts, c.node)
+			t.subtrees = append(t.subtrees, c.node)
 		}
 	}
 	t.changes = nil
 	return true
 }
 
-// replace marks a leaf as replaced, and fires the waiters for its key.
-func (l *leaf[V]) replace() {
+// markReplaced marks a leaf as replaced, and fires the waiters for its key.
+func (l *leaf[V]) markReplaced() {
 	if waiting := l.watch.Swap(replacedList); waiting != nil {
 		for _, r := range waiting.close() {
 			r.waiter.fire()
@@ -174,22 +174,22 @@ func (l *leaf[V]) replace() {
 	}
 }
 
-// replace marks a node as replaced, and fires or moves its waiters.
-func (t *Txn[V]) replace(n *node[V]) {
+// markReplaced marks a node as replaced, and fires or moves its waiters.
+func (t *Txn[V]) markReplaced(n *node[V]) {
 	if w := n.watch.Swap(replacedWatch); w != nil {
-		t.settleUnder(n, w.under.close())
+		t.notifyPrefixWaiters(n, w.under.close())
 		if gap := w.gap.Swap(replacedList); gap != nil {
-			t.settleGap(n, gap)
+			t.notifyGapWaiters(n, gap)
 		}
 	}
 }
 
-// settleUnder fires or moves the waiters for a prefix at the replaced node n.
+// notifyPrefixWaiters fires or moves the waiters for a prefix at the replaced node n.
 // They move if only n's own prefix was split or joined, because another node
 // then has exactly the same entries.
-func (t *Txn[V]) settleUnder(n *node[V], regs []*registration) {
+func (t *Txn[V]) notifyPrefixWaiters(n *node[V], regs []*registration) {
 	for _, r := range regs {
-		m := t.next.root.top(r.key)
+		m := t.next.root.subtree(r.key)
 		if m != nil && m.leaf == n.leaf && slices.Equal(m.children, n.children) && !t.wasTransient(r.key, r.scope) {
 			t.move(r)
 		} else {
@@ -198,14 +198,14 @@ func (t *Txn[V]) settleUnder(n *node[V], regs []*registration) {
 	}
 }
 
-// settleGap fires or moves the waiters for absent keys and prefixes at the
+// notifyGapWaiters fires or moves the waiters for absent keys and prefixes at the
 // replaced node n. A waiter fires if its key exists now or was transient. If
 // the node that took n's place has the same edges, nothing was created or
 // deleted, and the whole list moves at once.
-func (t *Txn[V]) settleGap(n *node[V], gap *list) {
+func (t *Txn[V]) notifyGapWaiters(n *node[V], gap *waitList) {
 	m, rest := t.next.root.descend(gap.path)
-	quiet := rest == "" && sameShape(n, m) && !t.wasTransient(gap.path, anyWithPrefix)
-	if quiet && m.watchers().gap.CompareAndSwap(nil, gap) {
+	unchanged := rest == "" && sameShape(n, m) && !t.wasTransient(gap.path, anyWithPrefix)
+	if unchanged && m.watchers().gap.CompareAndSwap(nil, gap) {
 		return
 	}
 	for _, r := range gap.close() {
@@ -220,7 +220,7 @@ func (t *Txn[V]) settleGap(n *node[V], gap *list) {
 // exists reports whether the next version has a key, or a key with a prefix.
 func (t *Txn[V]) exists(key string, s scope) bool {
 	if s == anyWithPrefix {
-		return t.next.root.top(key) != nil
+		return t.next.root.subtree(key) != nil
 	}
 	n, rest := t.next.root.descend(key)
 	return rest == "" && n.leaf != nil
@@ -243,5 +243,5 @@ func sameShape[V any](n, m *node[V]) bool {
 // move puts r, whose list was closed, into the list where it belongs in the next
 // version.
 func (t *Txn[V]) move(r *registration) {
-	r.waiter.rejoin(r, listFor(t.next.root, r.key, r.scope))
+	r.waiter.reregister(r, listFor(t.next.root, r.key, r.scope))
 }

@@ -32,11 +32,11 @@ func commit(tree Tree[int], changes ...string) Tree[int] {
 
 func TestWaiterFiresOnlyForWhatItRead(t *testing.T) {
 	for _, tc := range []struct {
-		name string
-		has  []string
-		key  string // read as a key, or, with a star at its end, as a prefix
-		do   []string
-		want bool
+		name    string
+		initial []string
+		key     string // read as a key, or, with a star at its end, as a prefix
+		changes []string
+		want    bool
 	}{
 		{"key is written", []string{"+ab"}, "ab", []string{"+ab"}, true},
 		{"key is deleted", []string{"+ab"}, "ab", []string{"-ab"}, true},
@@ -75,7 +75,7 @@ func TestWaiterFiresOnlyForWhatItRead(t *testing.T) {
 		{"all: nothing is deleted", []string{"+a"}, "*", []string{"-b"}, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			tree := commit(New[int](), tc.has...)
+			tree := commit(New[int](), tc.initial...)
 			wakes := 0
 			w := NewWaiter(func() { wakes++ })
 			if prefix, ok := strings.CutSuffix(tc.key, "*"); ok {
@@ -83,19 +83,19 @@ func TestWaiterFiresOnlyForWhatItRead(t *testing.T) {
 			} else {
 				tree.Get(tc.key, w)
 			}
-			tree = commit(tree, tc.do...)
+			tree = commit(tree, tc.changes...)
 			if w.Fired() != tc.want || (wakes == 1) != tc.want {
-				t.Errorf("%v on %v: fired %v, %d wakes, want %v", tc.do, tc.has, w.Fired(), wakes, tc.want)
+				t.Errorf("%v on %v: fired %v, %d wakes, want %v", tc.changes, tc.initial, w.Fired(), wakes, tc.want)
 			}
 			w.Stop()
-			if n := tree.waiting(); n != 0 {
+			if n := tree.numRegistrations(); n != 0 {
 				t.Errorf("%d registrations are left after Stop", n)
 			}
 		})
 	}
 }
 
-func TestWaiterThatComesLateFiresAtOnce(t *testing.T) {
+func TestWaiterOnOutdatedVersionFiresImmediately(t *testing.T) {
 	for _, key := range []string{"ab", "missing"} {
 		old := commit(New[int](), "+ab", "+ac")
 		commit(old, "+ab", "+missing")
@@ -122,20 +122,20 @@ func TestWaiterWakesOnceForManyChanges(t *testing.T) {
 	}
 }
 
-func TestStoppedWaiterStaysSilent(t *testing.T) {
+func TestStoppedWaiterDoesNotFire(t *testing.T) {
 	tree := commit(New[int](), "+a")
 	w := NewWaiter(func() { t.Error("woken after Stop") })
 	tree.Get("a", w)
 	w.Stop()
 	w.Stop()
 	tree.Get("b", w)
-	if n := tree.waiting(); n != 0 {
+	if n := tree.numRegistrations(); n != 0 {
 		t.Errorf("%d registrations after Stop", n)
 	}
 	commit(tree, "+a", "+b")
 }
 
-func TestWaitersOfAbsentKeysMoveAsAWhole(t *testing.T) {
+func TestGapListMovesInOneStep(t *testing.T) {
 	// A write below a node must not cost a step for each waiter of an absent key
 	// there: the whole list moves.
 	tree := commit(New[int](), "+dir/a", "+dir/b")
@@ -154,19 +154,19 @@ func TestWaitersOfAbsentKeysMoveAsAWhole(t *testing.T) {
 	}
 }
 
-// reading is one thing that a waiter of the oracle test has read.
-type reading struct {
+// query is one thing that a waiter of the oracle test has read.
+type query struct {
 	key    string
 	prefix bool
 }
 
-func (r reading) covers(key string) bool {
+func (r query) covers(key string) bool {
 	return r.key == key || r.prefix && strings.HasPrefix(key, r.key)
 }
 
-// fires reports whether a waiter of r must fire, given the keys that were
+// shouldFire reports whether a waiter of r must fire, given the keys that were
 // written or deleted.
-func (r reading) fires(touched map[string]bool) bool {
+func (r query) shouldFire(touched map[string]bool) bool {
 	for key := range touched {
 		if r.covers(key) {
 			return true
@@ -178,35 +178,35 @@ func (r reading) fires(touched map[string]bool) bool {
 func TestWaitersFireExactlyForTheirKeys(t *testing.T) {
 	for _, alphabet := range []string{"ab", "abcdefgh"} {
 		rng := rand.New(rand.NewPCG(3, 3))
-		k := keyspace{rng: rng, alphabet: alphabet, most: 5}
+		k := keyspace{rng: rng, alphabet: alphabet, maxLen: 5}
 		tree, o := New[int](), oracle{}
-		waiters := map[*Waiter][]reading{}
+		waiters := map[*Waiter][]query{}
 		fired := 0
-		for range 10_000 * long(t) {
+		for range 10_000 * longFactor(t) {
 			for len(waiters) < 40 {
 				w := NewWaiter(nil)
 				for range 1 + rng.IntN(2) {
-					r := reading{key: k.key(), prefix: rng.IntN(2) == 0}
+					r := query{key: k.key(), prefix: rng.IntN(2) == 0}
 					waiters[w] = append(waiters[w], r)
-					place := tree.start
+					register := tree.watchPrefix
 					if !r.prefix {
-						place = func(key string, w *Waiter) *node[int] { tree.Get(key, w); return nil }
+						register = func(key string, w *Waiter) *node[int] { tree.Get(key, w); return nil }
 					}
-					place(r.key, w)
+					register(r.key, w)
 				}
 			}
 			touched := map[string]bool{}
 			txn := tree.Txn()
 			for range 1 + rng.IntN(3) {
-				change(k, &txn, o, touched)
+				applyRandomChange(k, &txn, o, touched)
 			}
 			tree = txn.Commit()
 			for !txn.NotifySome(rng.IntN(4)) {
 			}
-			for w, readings := range waiters {
-				want := slices.ContainsFunc(readings, func(r reading) bool { return r.fires(touched) })
+			for w, queries := range waiters {
+				want := slices.ContainsFunc(queries, func(r query) bool { return r.shouldFire(touched) })
 				if w.Fired() != want {
-					t.Fatalf("waiter of %v: fired %v after changes to %v", readings, w.Fired(), touched)
+					t.Fatalf("waiter of %v: fired %v after changes to %v", queries, w.Fired(), touched)
 				}
 				if w.Fired() || rng.IntN(200) == 0 {
 					fired++
@@ -221,7 +221,7 @@ func TestWaitersFireExactlyForTheirKeys(t *testing.T) {
 		for w := range waiters {
 			w.Stop()
 		}
-		if n := tree.waiting(); n != 0 {
+		if n := tree.numRegistrations(); n != 0 {
 			t.Errorf("%d registrations are left when all have stopped", n)
 		}
 	}
@@ -231,14 +231,14 @@ func TestWaitersFireExactlyForTheirKeys(t *testing.T) {
 // changed the tree and new waiters have registered. A waiter may sleep until
 // then. After the last slice, every waiter whose key has changed must have
 // fired.
-func TestNoWakeUpIsLostInALateSlice(t *testing.T) {
-	k := keyspace{rng: rand.New(rand.NewPCG(9, 9)), alphabet: "abc", most: 5}
+func TestNoWakeupIsLostInDelayedBatch(t *testing.T) {
+	k := keyspace{rng: rand.New(rand.NewPCG(9, 9)), alphabet: "abc", maxLen: 5}
 	tree, o := New[int](), oracle{}
-	waiters, late := map[*Waiter]reading{}, []*Txn[int]{}
-	missed, early := 0, 0
-	for range 5000 * long(t) {
+	waiters, unfinished := map[*Waiter]query{}, []*Txn[int]{}
+	delayed, spurious := 0, 0
+	for range 5000 * longFactor(t) {
 		for range 20 {
-			w, r := NewWaiter(nil), reading{key: k.key(), prefix: k.rng.IntN(2) == 0}
+			w, r := NewWaiter(nil), query{key: k.key(), prefix: k.rng.IntN(2) == 0}
 			if waiters[w] = r; r.prefix {
 				tree.All(r.key, w)
 			} else {
@@ -249,44 +249,44 @@ func TestNoWakeUpIsLostInALateSlice(t *testing.T) {
 		for range 1 + k.rng.IntN(4) {
 			txn := tree.Txn()
 			for range 1 + k.rng.IntN(3) {
-				change(k, &txn, o, touched)
+				applyRandomChange(k, &txn, o, touched)
 			}
 			tree = txn.Commit()
 			if !txn.NotifySome(k.rng.IntN(3)) {
-				late = append(late, &txn)
+				unfinished = append(unfinished, &txn)
 			}
 		}
 		for w, r := range waiters {
-			if r.fires(touched) && !w.Fired() {
-				missed++
+			if r.shouldFire(touched) && !w.Fired() {
+				delayed++
 			}
 		}
-		k.rng.Shuffle(len(late), func(i, j int) { late[i], late[j] = late[j], late[i] })
-		for _, txn := range late {
+		k.rng.Shuffle(len(unfinished), func(i, j int) { unfinished[i], unfinished[j] = unfinished[j], unfinished[i] })
+		for _, txn := range unfinished {
 			txn.Notify()
 		}
-		late = late[:0]
+		unfinished = unfinished[:0]
 		for w, r := range waiters {
-			if r.fires(touched) && !w.Fired() {
+			if r.shouldFire(touched) && !w.Fired() {
 				t.Fatalf("the waiter of %v sleeps on after changes to %v", r, touched)
 			}
-			if w.Fired() && !r.fires(touched) {
-				early++ // it waited in a removed tree, and its new node had been replaced too
+			if w.Fired() && !r.shouldFire(touched) {
+				spurious++ // it waited in a removed tree, and its new node had been replaced too
 			}
 			w.Stop()
 		}
 		clear(waiters)
-		if n := tree.waiting(); n != 0 {
+		if n := tree.numRegistrations(); n != 0 {
 			t.Fatalf("%d registrations are left when all have stopped", n)
 		}
 	}
-	if missed < 1000 || early > missed {
-		t.Errorf("%d waiters were woken late and %d for nothing: the test says little", missed, early)
+	if delayed < 1000 || spurious > delayed {
+		t.Errorf("%d waiters were woken late and %d for nothing: the test says little", delayed, spurious)
 	}
 }
 
-// change makes one random change to both and notes the keys that it touches.
-func change(k keyspace, txn *Txn[int], o oracle, touched map[string]bool) {
+// applyRandomChange makes one random change to both and notes the keys that it touches.
+func applyRandomChange(k keyspace, txn *Txn[int], o oracle, touched map[string]bool) {
 	key := k.key()
 	switch n := k.rng.IntN(20); {
 	case n < 11:
@@ -299,9 +299,9 @@ func change(k keyspace, txn *Txn[int], o oracle, touched map[string]bool) {
 		}
 		delete(o, key)
 	default:
-		for gone := range txn.All(key) {
-			touched[gone] = true
-			delete(o, gone)
+		for deleted := range txn.All(key) {
+			touched[deleted] = true
+			delete(o, deleted)
 		}
 		txn.DeletePrefix(key)
 	}
@@ -317,7 +317,7 @@ func TestNoWakeUpIsLostBetweenReadingAndWaiting(t *testing.T) {
 		root.Store(&tree)
 		var done sync.WaitGroup
 		for i := range readers {
-			done.Go(func() { follow(&root, fmt.Sprintf("%03b", i%8), i%3 == 0, last) })
+			done.Go(func() { waitForValue(&root, fmt.Sprintf("%03b", i%8), i%3 == 0, last) })
 		}
 		for v := 1; v <= last; v++ {
 			txn := root.Load().Txn()
@@ -338,14 +338,14 @@ func TestNoWakeUpIsLostBetweenReadingAndWaiting(t *testing.T) {
 			}
 		}
 		done.Wait()
-		if n := root.Load().waiting(); n != 0 {
+		if n := root.Load().numRegistrations(); n != 0 {
 			t.Errorf("%d registrations are left", n)
 		}
 	})
 }
 
-// follow reads key and waits for its change until it has the value last.
-func follow(root *atomic.Pointer[Tree[int]], key string, byPrefix bool, last int) {
+// waitForValue reads key and waits for its change until it has the value last.
+func waitForValue(root *atomic.Pointer[Tree[int]], key string, byPrefix bool, last int) {
 	for {
 		changed := make(chan struct{})
 		w := NewWaiter(func() { close(changed) })

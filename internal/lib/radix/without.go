@@ -4,40 +4,40 @@ package radix
 // visits every entry once, which is much faster than many single deletions. It
 // does not notify or move waiters, so use it only on a tree that nobody waits
 // on.
-func (t Tree[V]) Without(gone func(key string, value V) bool) Tree[V] {
-	leaf, children, _ := t.root.without(gone)
+func (t Tree[V]) Without(remove func(key string, value V) bool) Tree[V] {
+	leaf, children, _ := t.root.without(remove)
 	return Tree[V]{root: &node[V]{leaf: leaf, children: children, owner: t.root.owner}}
 }
 
 // without returns what is left of n's leaf and children, and whether nothing was
 // removed.
-func (n *node[V]) without(gone func(key string, value V) bool) (l *leaf[V], kept []edge[V], same bool) {
-	l, kept, same = n.leaf, n.children, true
+func (n *node[V]) without(remove func(key string, value V) bool) (l *leaf[V], kept []edge[V], unchanged bool) {
+	l, kept, unchanged = n.leaf, n.children, true
 	for i, e := range n.children {
-		left := e.node.remainder(gone)
-		if same && left == e.node {
+		remaining := e.node.remainder(remove)
+		if unchanged && remaining == e.node {
 			continue
 		}
-		if same { // so far
-			kept, same = append([]edge[V](nil), n.children[:i]...), false
+		if unchanged { // so far
+			kept, unchanged = append([]edge[V](nil), n.children[:i]...), false
 		}
-		if left != nil {
-			kept = append(kept, edgeTo(left))
+		if remaining != nil {
+			kept = append(kept, edgeTo(remaining))
 		}
 	}
-	if l != nil && gone(l.key, l.value) {
-		l, same = nil, false
+	if l != nil && remove(l.key, l.value) {
+		l, unchanged = nil, false
 	}
-	return l, kept, same
+	return l, kept, unchanged
 }
 
 // remainder returns the node that takes n's place: n itself if nothing below it
 // was removed, and nil if everything was. The new node has n's date, because
 // nothing was written.
-func (n *node[V]) remainder(gone func(key string, value V) bool) *node[V] {
-	l, children, same := n.without(gone)
+func (n *node[V]) remainder(remove func(key string, value V) bool) *node[V] {
+	l, children, unchanged := n.without(remove)
 	switch {
-	case same:
+	case unchanged:
 		return n
 	case l == nil && len(children) == 0:
 		return nil

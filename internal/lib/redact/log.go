@@ -16,7 +16,7 @@ type handler struct{ slog.Handler }
 func (h handler) Handle(ctx context.Context, r slog.Record) error {
 	clean := slog.NewRecord(r.Time, r.Level, Text(r.Message), r.PC)
 	r.Attrs(func(a slog.Attr) bool {
-		clean.AddAttrs(attr(a))
+		clean.AddAttrs(redactAttr(a))
 		return true
 	})
 	return h.Handler.Handle(ctx, clean)
@@ -24,25 +24,25 @@ func (h handler) Handle(ctx context.Context, r slog.Record) error {
 
 // WithAttrs implements slog.Handler.
 func (h handler) WithAttrs(list []slog.Attr) slog.Handler {
-	return handler{h.Handler.WithAttrs(attrs(list))}
+	return handler{h.Handler.WithAttrs(redactAttrs(list))}
 }
 
 // WithGroup implements slog.Handler.
 func (h handler) WithGroup(name string) slog.Handler { return handler{h.Handler.WithGroup(name)} }
 
-func attrs(list []slog.Attr) []slog.Attr {
+func redactAttrs(list []slog.Attr) []slog.Attr {
 	clean := make([]slog.Attr, len(list))
 	for i, a := range list {
-		clean[i] = attr(a)
+		clean[i] = redactAttr(a)
 	}
 	return clean
 }
 
-// attr redacts one attribute. A value without secrets keeps its type.
-func attr(a slog.Attr) slog.Attr {
+// redactAttr redacts one attribute. A value without secrets keeps its type.
+func redactAttr(a slog.Attr) slog.Attr {
 	switch a.Value = a.Value.Resolve(); a.Value.Kind() {
 	case slog.KindGroup:
-		a.Value = slog.GroupValue(attrs(a.Value.Group())...)
+		a.Value = slog.GroupValue(redactAttrs(a.Value.Group())...)
 	case slog.KindString, slog.KindAny:
 		text := fmt.Sprint(a.Value.Any())
 		if b, ok := a.Value.Any().([]byte); ok {

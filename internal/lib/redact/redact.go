@@ -35,29 +35,29 @@ var (
 	jwt        = regexp.MustCompile(`(eyJ[\w-]{8,}\.[\w-]+\.[\w-]*)`)
 	gossipKey  = regexp.MustCompile(`(?:^|[^\w+/])([A-Za-z0-9+/]{22}==|[A-Za-z0-9+/]{43}=)`)
 
-	random = regexp.MustCompile(`(?i)[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[a-z0-9+/]{16,}=*`)
+	randomWord = regexp.MustCompile(`(?i)[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[a-z0-9+/]{16,}=*`)
 )
 
-// A shape is a way in which a secret is written.
-type shape struct {
+// A pattern is a way in which a secret is written.
+type pattern struct {
 	*regexp.Regexp
-	needs string // a text without it is not searched
+	required string // a text without it is not searched
 }
 
 var (
-	urlShapes = []shape{{userInfo, "@"}, {parameter, "="}}
-	shapes    = []shape{
+	urlPatterns = []pattern{{userInfo, "@"}, {parameter, "="}}
+	allPatterns = []pattern{
 		{privateKey, "PRIVATE KEY"}, {jwt, "eyJ"}, {gossipKey, "="}, {header, ":"},
 		{userInfo, "@"}, {parameter, "="}, {bareLogin, "@"}, {assignment, "="}, {assignment, `":`},
 	}
 )
 
 // find returns the start and end of each secret of this shape in s.
-func (sh shape) find(s string) (spans [][]int) {
-	if !strings.Contains(s, sh.needs) {
+func (p pattern) find(s string) (spans [][]int) {
+	if !strings.Contains(s, p.required) {
 		return nil
 	}
-	for _, m := range sh.FindAllStringSubmatchIndex(s, -1) {
+	for _, m := range p.FindAllStringSubmatchIndex(s, -1) {
 		for i := 2; i < len(m); i += 2 {
 			if m[i] < m[i+1] {
 				spans = append(spans, m[i:i+2])
@@ -68,18 +68,18 @@ func (sh shape) find(s string) (spans [][]int) {
 	return spans
 }
 
-func hide(s string, shapes []shape) string {
-	for _, sh := range shapes {
+func hide(s string, patterns []pattern) string {
+	for _, p := range patterns {
 		var b strings.Builder
-		done := 0
-		for _, span := range sh.find(s) {
+		copied := 0
+		for _, span := range p.find(s) {
 			if strings.Trim(s[span[0]:span[1]], "*") != "" { // else it is masked already
-				b.WriteString(s[done:span[0]] + Mask)
-				done = span[1]
+				b.WriteString(s[copied:span[0]] + Mask)
+				copied = span[1]
 			}
 		}
-		if done > 0 {
-			s = b.String() + s[done:]
+		if copied > 0 {
+			s = b.String() + s[copied:]
 		}
 	}
 	return s
@@ -88,24 +88,24 @@ func hide(s string, shapes []shape) string {
 // Text hides the user info of URLs, the values of query parameters, headers and
 // assignments that are named like secrets, private keys, JWTs and padded gossip
 // keys.
-func Text(s string) string { return hide(s, shapes) }
+func Text(s string) string { return hide(s, allPatterns) }
 
 // Strict hides what [Text] hides, and also UUIDs and long random words.
 func Strict(s string) string {
-	return random.ReplaceAllStringFunc(Text(s), func(word string) string {
-		if Opaque(word) || strings.ContainsAny(word, "-=+") {
+	return randomWord.ReplaceAllStringFunc(Text(s), func(word string) string {
+		if LooksSecret(word) || strings.ContainsAny(word, "-=+") {
 			return Mask
 		}
 		return word
 	})
 }
 
-// Name reports whether a key, flag, header or parameter is named like a secret.
-func Name(name string) bool { return secretName.MatchString(name) }
+// IsSecretName reports whether a key, flag, header or parameter is named like a secret.
+func IsSecretName(name string) bool { return secretName.MatchString(name) }
 
-// Opaque reports whether a value looks more like a password than like a word or
+// LooksSecret reports whether a value looks more like a password than like a word or
 // a number: it has at least eight characters, with both letters and digits.
-func Opaque(value string) bool {
+func LooksSecret(value string) bool {
 	return len(value) >= 8 && strings.ContainsAny(value, "0123456789") &&
 		strings.ContainsAny(strings.ToLower(value), "abcdefghijklmnopqrstuvwxyz")
 }

@@ -11,7 +11,7 @@ import (
 
 const id = "5f423562-aca1-43c3-a121-cb0eb2ea1cd3"
 
-func TestTextHidesSecretsByShape(t *testing.T) {
+func TestTextHidesSecretsByPattern(t *testing.T) {
 	for in, want := range map[string]string{
 		`Get "http://me:sesame@db:80/a?v=1&token=abc": EOF`: `Get "http://***@db:80/a?v=1&token=***": EOF`,
 		"https://sesame@db/":                       "https://***@db/",
@@ -48,7 +48,7 @@ func TestTextKeepsOrdinaryMessages(t *testing.T) {
 	}
 }
 
-func TestSecretsAreHiddenWhereverTheyAreCut(t *testing.T) {
+func TestHideTruncatedMasksPartialSecrets(t *testing.T) {
 	var s Secrets
 	s.AddCommand("sh", "-c", "login --password open-sesame")
 	for in, want := range map[string]string{
@@ -73,7 +73,7 @@ func TestHandlerRedactsEveryPartOfARecord(t *testing.T) {
 	}
 }
 
-func TestArgumentsAreHiddenWholeAndOrdinaryOutputStays(t *testing.T) {
+func TestHideMasksWholeArgumentsAndKeepsOrdinaryOutput(t *testing.T) {
 	var s Secrets
 	s.AddCommand("check", "--password=Xy7&kQ92", "--token", "my horse battery", "--user=admin:S3cretPw", "--cache-bypass=true")
 	s.AddURL("http://db/health?auth=true")

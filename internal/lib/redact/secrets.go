@@ -46,7 +46,7 @@ func (s *Secrets) AddURL(address string) {
 		if !ok {
 			name, value = "", name
 		}
-		if Name(name) || Opaque(value) {
+		if IsSecretName(name) || LooksSecret(value) {
 			plain, _ := url.QueryUnescape(value) // "" if it is malformed
 			s.Add(value)
 			s.Add(plain)
@@ -65,7 +65,7 @@ var plainWord = regexp.MustCompile(`^[a-z]{1,15}$`)
 func (s *Secrets) AddHeader(h map[string][]string) {
 	for name, values := range h {
 		for _, v := range values {
-			if plainHeader.MatchString(name) || !Name(name) && len(v) < 8 || !Name(name) && plainWord.MatchString(v) {
+			if plainHeader.MatchString(name) || !IsSecretName(name) && len(v) < 8 || !IsSecretName(name) && plainWord.MatchString(v) {
 				continue
 			}
 			s.addData(v)
@@ -90,9 +90,9 @@ func (s *Secrets) AddBody(body string) {
 
 func (s *Secrets) addData(data string) {
 	s.Add(data)
-	s.addShapes(data)
+	s.addPatternMatches(data)
 	for word := range strings.FieldsFuncSeq(data, func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'&=;,:<>{}[]", r) }) {
-		if Opaque(word) {
+		if LooksSecret(word) {
 			s.Add(word)
 		}
 	}
@@ -102,7 +102,7 @@ func (s *Secrets) addData(data string) {
 // values of options such as --password.
 func (s *Secrets) AddCommand(args ...string) {
 	line := strings.Join(args, " ")
-	s.addShapes(line)
+	s.addPatternMatches(line)
 	s.addOptions(args)
 	words := strings.Fields(line) // of a script that is one argument
 	for i := range words {
@@ -120,18 +120,18 @@ func (s *Secrets) addOptions(words []string) {
 		}
 		if _, password, ok := strings.Cut(value, ":"); ok && (option == "-u" || option == "--user") {
 			s.Add(password)
-		} else if strings.HasPrefix(option, "-") && Name(option) {
+		} else if strings.HasPrefix(option, "-") && IsSecretName(option) {
 			s.Add(value)
 		}
 	}
 }
 
-func (s *Secrets) addShapes(text string) {
-	for _, sh := range shapes {
-		for _, span := range sh.find(text) {
+func (s *Secrets) addPatternMatches(text string) {
+	for _, p := range allPatterns {
+		for _, span := range p.find(text) {
 			secret := text[span[0]:span[1]]
 			s.Add(secret)
-			if _, password, ok := strings.Cut(secret, ":"); ok && sh.Regexp == userInfo {
+			if _, password, ok := strings.Cut(secret, ":"); ok && p.Regexp == userInfo {
 				s.Add(password)
 			}
 		}
@@ -147,7 +147,7 @@ func (s *Secrets) Hide(output string) string {
 	for _, v := range s.values {
 		output = strings.ReplaceAll(output, v, Mask)
 	}
-	return hide(output, urlShapes)
+	return hide(output, urlPatterns)
 }
 
 // HideTruncated is [Secrets.Hide] for output that was truncated, perhaps in the
@@ -174,7 +174,7 @@ func (s *Secrets) HideTruncated(output string) string {
 // URL returns a URL without the secrets that [Secrets.AddURL] finds in it.
 func URL(address string) string {
 	base, query, ok := strings.Cut(address, "?")
-	if base = hide(base, urlShapes); !ok {
+	if base = hide(base, urlPatterns); !ok {
 		return base
 	}
 	var s Secrets

@@ -6,8 +6,8 @@ import "fmt"
 // DidYouMean returns the end of an error message for an unknown word: a
 // question with the most similar name, or "" if no name is similar. For as see
 // Nearest.
-func DidYouMean(word string, names []string, as func(string) string) string {
-	best := Nearest(word, names, as)
+func DidYouMean(word string, names []string, normalize func(string) string) string {
+	best := Nearest(word, names, normalize)
 	if best == "" {
 		return ""
 	}
@@ -16,21 +16,21 @@ func DidYouMean(word string, names []string, as func(string) string) string {
 
 // Nearest returns the name that is most similar to word, or "" if no name is
 // similar. If as is not nil, it is applied to each name before the comparison.
-func Nearest(word string, names []string, as func(string) string) string {
-	return Within(min(max(2, len(word)/3), len(word)-1), word, names, as)
+func Nearest(word string, names []string, normalize func(string) string) string {
+	return Within(min(max(2, len(word)/3), len(word)-1), word, names, normalize)
 }
 
 // Within is Nearest with a limit: the result differs from word in at most that
 // many bytes.
-func Within(most int, word string, names []string, as func(string) string) string {
-	best, least := "", most+1
+func Within(maxDistance int, word string, names []string, normalize func(string) string) string {
+	best, bestDistance := "", maxDistance+1
 	for _, name := range names {
-		spelled := name
-		if as != nil {
-			spelled = as(name)
+		normalized := name
+		if normalize != nil {
+			normalized = normalize(name)
 		}
-		if n := distance(word, spelled); n < least {
-			best, least = name, n
+		if n := distance(word, normalized); n < bestDistance {
+			best, bestDistance = name, n
 		}
 	}
 	return best
@@ -42,20 +42,20 @@ func distance(a, b string) int {
 	if len(a) > 64 || len(b) > 64 {
 		return max(len(a), len(b))
 	}
-	var older, old, row [65]int
+	var prevPrev, prev, row [65]int
 	for j := range row {
 		row[j] = j
 	}
 	for i := range len(a) {
-		older, old, row[0] = old, row, i+1
+		prevPrev, prev, row[0] = prev, row, i+1
 		for j := range len(b) {
-			replace := old[j]
+			replace := prev[j]
 			if a[i] != b[j] {
 				replace++
 			}
-			row[j+1] = min(replace, row[j]+1, old[j+1]+1)
+			row[j+1] = min(replace, row[j]+1, prev[j+1]+1)
 			if i > 0 && j > 0 && a[i] == b[j-1] && a[i-1] == b[j] {
-				row[j+1] = min(row[j+1], older[j-1]+1)
+				row[j+1] = min(row[j+1], prevPrev[j-1]+1)
 			}
 		}
 	}

@@ -26,7 +26,7 @@ func TestDistanceAgreesWithItsDefinition(t *testing.T) {
 	}
 }
 
-func TestSwappedLettersAreOneMistake(t *testing.T) {
+func TestTranspositionIsOneEdit(t *testing.T) {
 	if got := Nearest("crahs", []string{"cas", "crash"}, nil); got != "crash" {
 		t.Errorf("got %q", got)
 	}

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-var errOdd = errors.New("the text is UTF-16 with half a character at its end")
+var errOddLength = errors.New("the text is UTF-16 with half a character at its end")
 
 // UTF8 returns the text in UTF-8, without a byte order mark. It also reads
 // UTF-16, as Windows writes it: with a byte order mark, or with a zero byte
@@ -77,20 +77,20 @@ func decode(b []byte) ([]byte, error) {
 	case len(b) >= 2 && b[0] == 0 && b[1] != 0:
 		return fromUTF16(b, binary.BigEndian)
 	}
-	for at := 0; at < len(b); {
-		r, size := utf8.DecodeRune(b[at:])
+	for pos := 0; pos < len(b); {
+		r, size := utf8.DecodeRune(b[pos:])
 		if r == utf8.RuneError && size == 1 {
-			line, column := 1+bytes.Count(b[:at], []byte("\n")), 1+utf8.RuneCount(b[bytes.LastIndexByte(b[:at], '\n')+1:at])
+			line, column := 1+bytes.Count(b[:pos], []byte("\n")), 1+utf8.RuneCount(b[bytes.LastIndexByte(b[:pos], '\n')+1:pos])
 			return nil, fmt.Errorf("line %d is not UTF-8 at column %d: save the text in that encoding", line, column)
 		}
-		at += size
+		pos += size
 	}
 	return b, nil
 }
 
 func fromUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(b)%2 != 0 {
-		return nil, errOdd
+		return nil, errOddLength
 	}
 	units := make([]uint16, len(b)/2)
 	for i := range units {

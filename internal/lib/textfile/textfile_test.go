@@ -18,7 +18,7 @@ func TestUTF8(t *testing.T) {
 	}
 	for in, want := range map[string]string{
 		"{\"a\":\n\"\xdf\"}": "line 2 is not UTF-8 at column 2: save the text in that encoding",
-		"\xff\xfe{\x00\"":    errOdd.Error(),
+		"\xff\xfe{\x00\"":    errOddLength.Error(),
 	} {
 		if got, err := UTF8([]byte(in)); err == nil || err.Error() != want {
 			t.Errorf("%q: %q, %v, want %s", in, got, err, want)

@@ -30,9 +30,9 @@ import (
 
 // Kind is one kind of step.
 type Kind struct {
-	name     string // with its package: "raft: votes for %s"
-	sentence string // without: "votes for %s"
-	hit      atomic.Bool
+	name   string // with its package: "raft: votes for %s"
+	format string // without: "votes for %s"
+	hit    atomic.Bool
 }
 
 // kinds are all there are. They are made while packages are initialized, which
@@ -46,8 +46,8 @@ func New(name string) *Kind {
 	if slices.ContainsFunc(kinds, func(k *Kind) bool { return k.name == name }) {
 		panic(fmt.Sprintf("steps: two kinds of steps are named %q", name))
 	}
-	_, sentence, _ := strings.Cut(name, ": ")
-	k := &Kind{name: name, sentence: sentence}
+	_, format, _ := strings.Cut(name, ": ")
+	k := &Kind{name: name, format: format}
 	kinds = append(kinds, k)
 	return k
 }
@@ -60,7 +60,7 @@ func (k *Kind) Hit() {
 }
 
 // Sentence tells of one such step.
-func (k *Kind) Sentence(args ...any) string { return fmt.Sprintf(k.sentence, args...) }
+func (k *Kind) Sentence(args ...any) string { return fmt.Sprintf(k.format, args...) }
 
 // Missed returns the names of the steps that the program never took, in order.
 func Missed() []string {

@@ -5,15 +5,15 @@ import (
 	"testing"
 )
 
-// withoutKinds lets a test begin with no kinds at all.
-func withoutKinds(t *testing.T) {
+// resetKinds lets a test begin with no kinds at all.
+func resetKinds(t *testing.T) {
 	old := kinds
 	kinds = nil
 	t.Cleanup(func() { kinds = old })
 }
 
-func TestAStepIsMissedUntilItIsTaken(t *testing.T) {
-	withoutKinds(t)
+func TestTracepointIsMissedUntilHit(t *testing.T) {
+	resetKinds(t)
 	b, a := New("test: b"), New("test: a")
 	if got := Missed(); !slices.Equal(got, []string{"test: a", "test: b"}) {
 		t.Errorf("missed %v", got)
@@ -29,15 +29,15 @@ func TestAStepIsMissedUntilItIsTaken(t *testing.T) {
 	}
 }
 
-func TestTheSentenceLeavesThePackageOut(t *testing.T) {
-	withoutKinds(t)
+func TestMessageOmitsPackagePrefix(t *testing.T) {
+	resetKinds(t)
 	if got := New("test: votes for %s: %d").Sentence("n1", 2); got != "votes for n1: 2" {
 		t.Errorf("the sentence is %q", got)
 	}
 }
 
-func TestANameIsUsedOnce(t *testing.T) {
-	withoutKinds(t)
+func TestDuplicateNamePanics(t *testing.T) {
+	resetKinds(t)
 	New("test: once")
 	defer func() {
 		if recover() == nil {

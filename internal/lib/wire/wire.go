@@ -211,25 +211,25 @@ func ReadFrame(src io.Reader, buf []byte, limit int) ([]byte, error) {
 	if uint64(n) > uint64(limit) {
 		return nil, fmt.Errorf("%w: frame of %d bytes, at most %d", ErrTooLong, n, limit)
 	}
-	return ReadPromised(src, buf, int(n))
+	return ReadIncremental(src, buf, int(n))
 }
 
-// firstStep is the first allocation of ReadPromised, in bytes.
-const firstStep = 16 << 10
+// initialAlloc is the first allocation of ReadIncremental, in bytes.
+const initialAlloc = 16 << 10
 
-// ReadPromised reads n bytes. It uses buf if it is large enough. The sender has
-// only promised to send n bytes, so ReadPromised allocates memory as they
-// arrive: at most firstStep, or twice the bytes read so far. If the stream ends
+// ReadIncremental reads n bytes. It uses buf if it is large enough. The sender has
+// only promised to send n bytes, so ReadIncremental allocates memory as they
+// arrive: at most initialAlloc, or twice the bytes read so far. If the stream ends
 // too early, the error is io.ErrUnexpectedEOF.
-func ReadPromised(src io.Reader, buf []byte, n int) ([]byte, error) {
+func ReadIncremental(src io.Reader, buf []byte, n int) ([]byte, error) {
 	buf = buf[:0]
 	for {
-		have := len(buf)
-		if have == cap(buf) && have < n {
-			buf = append(make([]byte, 0, min(n, max(2*have, firstStep))), buf...)
+		filled := len(buf)
+		if filled == cap(buf) && filled < n {
+			buf = append(make([]byte, 0, min(n, max(2*filled, initialAlloc))), buf...)
 		}
 		buf = buf[:min(n, cap(buf))]
-		if _, err := io.ReadFull(src, buf[have:]); err != nil {
+		if _, err := io.ReadFull(src, buf[filled:]); err != nil {
 			if errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}

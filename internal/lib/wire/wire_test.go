@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestReaderReadsWhatWasAppended(t *testing.T) {
+func TestRoundTrip(t *testing.T) {
 	var b []byte
 	b = AppendUvarint(b, 1<<63)
 	b = AppendVarint(b, -5)
@@ -25,7 +25,7 @@ func TestReaderReadsWhatWasAppended(t *testing.T) {
 	}
 }
 
-func TestReaderRefuses(t *testing.T) {
+func TestReaderErrors(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		in   []byte
@@ -74,7 +74,7 @@ func TestFrames(t *testing.T) {
 
 // A frame must take memory only for bytes that have arrived, not for the length
 // that it promises.
-func TestAPromisedFrameTakesNoMemory(t *testing.T) {
+func TestDeclaredLengthDoesNotAllocate(t *testing.T) {
 	const limit = 64 << 20
 	head := []byte{limit >> 24, 0, 0, 0}
 	for _, sent := range []int{0, 1, 100_000} {
@@ -83,16 +83,16 @@ func TestAPromisedFrameTakesNoMemory(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		_, err := ReadFrame(bytes.NewReader(b), nil, limit)
 		runtime.ReadMemStats(&after)
-		if took := after.TotalAlloc - before.TotalAlloc; err != io.ErrUnexpectedEOF || took > uint64(4*sent+4*firstStep) {
-			t.Errorf("%d bytes came: %d taken, %v", sent, took, err)
+		if allocated := after.TotalAlloc - before.TotalAlloc; err != io.ErrUnexpectedEOF || allocated > uint64(4*sent+4*initialAlloc) {
+			t.Errorf("%d bytes came: %d taken, %v", sent, allocated, err)
 		}
 	}
 }
 
 func TestFramesOfAnyLength(t *testing.T) {
-	for _, n := range []int{0, 1, firstStep - 1, firstStep, firstStep + 1, 5*firstStep + 3} {
+	for _, n := range []int{0, 1, initialAlloc - 1, initialAlloc, initialAlloc + 1, 5*initialAlloc + 3} {
 		want := bytes.Repeat([]byte("abc"), n)[:n]
-		for _, buf := range [][]byte{nil, make([]byte, 7, 100), make([]byte, 6*firstStep)} {
+		for _, buf := range [][]byte{nil, make([]byte, 7, 100), make([]byte, 6*initialAlloc)} {
 			if got, err := ReadFrame(bytes.NewReader(AppendFrame(nil, want)), buf, n); err != nil || !bytes.Equal(got, want) {
 				t.Errorf("%d bytes into %d: got %d, %v", n, cap(buf), len(got), err)
 			}

@@ -21,28 +21,28 @@ import (
 )
 
 // Test runs the suite. fresh returns an empty disk for each subtest.
-func Test(t *testing.T, fresh func(t *testing.T) wal.Disk) {
+func Test(t *testing.T, newDisk func(t *testing.T) wal.Disk) {
 	for _, c := range []struct {
-		promise string
-		test    func(*suite)
+		guarantee string
+		test      func(*suite)
 	}{
-		{"a created file is empty", created},
-		{"a name is created once", createdTwice},
-		{"a file that is not there cannot be opened, renamed or removed", absent},
-		{"a name cannot lead out of the directory", separators},
-		{"what was written is read", written},
-		{"a write past the end leaves zeros between", gap},
-		{"a read past the end is io.EOF", pastEnd},
-		{"preallocation adds zeros and keeps what is there", preallocated},
-		{"preallocation never makes a file shorter", neverShorter},
-		{"all open files of a name are the same", shared},
-		{"a renamed file keeps its bytes and its open files", renamed},
-		{"a rename replaces", replaced},
-		{"a removed file can be read while it is open", removed},
-		{"the list is sorted and complete", listed},
-		{"a closed file is of no more use", closed},
+		{"a created file is empty", testCreate},
+		{"a name is created once", testCreateExisting},
+		{"a file that is not there cannot be opened, renamed or removed", testMissingFile},
+		{"a name cannot lead out of the directory", testInvalidNames},
+		{"what was written is read", testWriteRead},
+		{"a write past the end leaves zeros between", testWritePastEnd},
+		{"a read past the end is io.EOF", testReadPastEnd},
+		{"preallocation adds zeros and keeps what is there", testPreallocate},
+		{"preallocation never makes a file shorter", testPreallocateNeverShrinks},
+		{"all open files of a name are the same", testSharedHandles},
+		{"a renamed file keeps its bytes and its open files", testRename},
+		{"a rename replaces", testRenameReplaces},
+		{"a removed file can be read while it is open", testRemoveOpenFile},
+		{"the list is sorted and complete", testList},
+		{"a closed file is of no more use", testClosedFile},
 	} {
-		t.Run(c.promise, func(t *testing.T) { c.test(&suite{T: t, disk: fresh(t)}) })
+		t.Run(c.guarantee, func(t *testing.T) { c.test(&suite{T: t, disk: newDisk(t)}) })
 	}
 }
 
@@ -52,14 +52,14 @@ type suite struct {
 	disk wal.Disk
 }
 
-func (s *suite) ok(err error) {
+func (s *suite) must(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
 	}
 }
 
-func (s *suite) is(err, want error) {
+func (s *suite) checkErr(err, want error) {
 	s.Helper()
 	if !errors.Is(err, want) {
 		s.Errorf("got error %v, want %v", err, want)
@@ -70,18 +70,18 @@ func (s *suite) is(err, want error) {
 func (s *suite) create(name, content string) wal.File {
 	s.Helper()
 	f, err := s.disk.Create(name)
-	s.ok(err)
+	s.must(err)
 	s.Cleanup(func() { f.Close() })
 	_, err = f.WriteAt([]byte(content), 0)
-	s.ok(err)
+	s.must(err)
 	return f
 }
 
-// holds checks the size and the bytes of a file.
-func (s *suite) holds(f wal.File, want string) {
+// checkContent checks the size and the bytes of a file.
+func (s *suite) checkContent(f wal.File, want string) {
 	s.Helper()
 	size, err := f.Size()
-	s.ok(err)
+	s.must(err)
 	b := make([]byte, size)
 	if n, err := f.ReadAt(b, 0); n != len(b) || err != nil && err != io.EOF {
 		s.Errorf("read %d of %d bytes: %v", n, len(b), err)
@@ -91,32 +91,32 @@ func (s *suite) holds(f wal.File, want string) {
 	}
 }
 
-// named checks what a file holds by its name.
-func (s *suite) named(name, want string) {
+// checkFile checks what a file holds by its name.
+func (s *suite) checkFile(name, want string) {
 	s.Helper()
 	f, err := s.disk.Open(name)
-	s.ok(err)
+	s.must(err)
 	defer f.Close()
-	s.holds(f, want)
+	s.checkContent(f, want)
 }
 
-func created(s *suite) { s.holds(s.create("a", ""), "") }
+func testCreate(s *suite) { s.checkContent(s.create("a", ""), "") }
 
-func createdTwice(s *suite) {
+func testCreateExisting(s *suite) {
 	s.create("a", "one")
 	_, err := s.disk.Create("a")
-	s.is(err, fs.ErrExist)
-	s.named("a", "one")
+	s.checkErr(err, fs.ErrExist)
+	s.checkFile("a", "one")
 }
 
-func absent(s *suite) {
+func testMissingFile(s *suite) {
 	_, err := s.disk.Open("a")
-	s.is(err, fs.ErrNotExist)
-	s.is(s.disk.Rename("a", "b"), fs.ErrNotExist)
-	s.is(s.disk.Remove("a"), fs.ErrNotExist)
+	s.checkErr(err, fs.ErrNotExist)
+	s.checkErr(s.disk.Rename("a", "b"), fs.ErrNotExist)
+	s.checkErr(s.disk.Remove("a"), fs.ErrNotExist)
 }
 
-func separators(s *suite) {
+func testInvalidNames(s *suite) {
 	for _, name := range []string{"", ".", "..", "../a", "a/b", "/a"} {
 		if _, err := s.disk.Create(name); err == nil {
 			s.Errorf("created %q", name)
@@ -124,104 +124,104 @@ func separators(s *suite) {
 	}
 }
 
-func written(s *suite) {
+func testWriteRead(s *suite) {
 	f := s.create("a", "hello world")
 	_, err := f.WriteAt([]byte("W"), 6)
-	s.ok(err)
-	s.holds(f, "hello World")
-	s.ok(f.Sync())
-	s.ok(s.disk.SyncDir())
-	s.named("a", "hello World")
+	s.must(err)
+	s.checkContent(f, "hello World")
+	s.must(f.Sync())
+	s.must(s.disk.SyncDir())
+	s.checkFile("a", "hello World")
 }
 
-func gap(s *suite) {
+func testWritePastEnd(s *suite) {
 	f := s.create("a", "x")
 	_, err := f.WriteAt([]byte("y"), 3)
-	s.ok(err)
-	s.holds(f, "x\x00\x00y")
+	s.must(err)
+	s.checkContent(f, "x\x00\x00y")
 }
 
-func pastEnd(s *suite) {
+func testReadPastEnd(s *suite) {
 	f := s.create("a", "abc")
 	b := make([]byte, 4)
 	n, err := f.ReadAt(b, 1)
 	if n != 2 || !bytes.Equal(b[:n], []byte("bc")) {
 		s.Errorf("read %q", b[:n])
 	}
-	s.is(err, io.EOF)
+	s.checkErr(err, io.EOF)
 	n, err = f.ReadAt(b, 10)
 	if n != 0 {
 		s.Errorf("read %q", b[:n])
 	}
-	s.is(err, io.EOF)
+	s.checkErr(err, io.EOF)
 }
 
-func preallocated(s *suite) {
+func testPreallocate(s *suite) {
 	f := s.create("a", "ab")
-	s.ok(f.Preallocate(5))
-	s.holds(f, "ab\x00\x00\x00")
+	s.must(f.Preallocate(5))
+	s.checkContent(f, "ab\x00\x00\x00")
 }
 
-func neverShorter(s *suite) {
+func testPreallocateNeverShrinks(s *suite) {
 	f := s.create("a", "abc")
-	s.ok(f.Preallocate(2))
-	s.holds(f, "abc")
+	s.must(f.Preallocate(2))
+	s.checkContent(f, "abc")
 }
 
-func shared(s *suite) {
+func testSharedHandles(s *suite) {
 	f := s.create("a", "abc")
 	g, err := s.disk.Open("a")
-	s.ok(err)
+	s.must(err)
 	defer g.Close()
 	_, err = g.WriteAt([]byte("B"), 1)
-	s.ok(err)
-	s.holds(f, "aBc")
+	s.must(err)
+	s.checkContent(f, "aBc")
 }
 
-func renamed(s *suite) {
+func testRename(s *suite) {
 	f := s.create("a", "abc")
-	s.ok(s.disk.Rename("a", "b"))
+	s.must(s.disk.Rename("a", "b"))
 	_, err := f.WriteAt([]byte("B"), 1)
-	s.ok(err)
-	s.named("b", "aBc")
+	s.must(err)
+	s.checkFile("b", "aBc")
 	_, err = s.disk.Open("a")
-	s.is(err, fs.ErrNotExist)
+	s.checkErr(err, fs.ErrNotExist)
 }
 
-func replaced(s *suite) {
+func testRenameReplaces(s *suite) {
 	s.create("a", "new")
 	s.create("b", "old")
-	s.ok(s.disk.Rename("a", "b"))
-	s.named("b", "new")
+	s.must(s.disk.Rename("a", "b"))
+	s.checkFile("b", "new")
 }
 
-func removed(s *suite) {
+func testRemoveOpenFile(s *suite) {
 	f := s.create("a", "abc")
-	s.ok(s.disk.Remove("a"))
-	s.holds(f, "abc")
+	s.must(s.disk.Remove("a"))
+	s.checkContent(f, "abc")
 	_, err := s.disk.Open("a")
-	s.is(err, fs.ErrNotExist)
+	s.checkErr(err, fs.ErrNotExist)
 }
 
-func listed(s *suite) {
+func testList(s *suite) {
 	for _, name := range []string{"c", "a", "b", "d"} {
 		s.create(name, "")
 	}
-	s.ok(s.disk.Remove("b"))
-	s.ok(s.disk.Rename("d", "0"))
+	s.must(s.disk.Remove("b"))
+	s.must(s.disk.Rename("d", "0"))
 	names, err := s.disk.List()
-	s.ok(err)
+	s.must(err)
 	if want := []string{"0", "a", "c"}; !slices.Equal(names, want) {
 		s.Errorf("list is %q, want %q", names, want)
 	}
 }
 
-func closed(s *suite) {
+func testClosedFile(s *suite) {
 	f := s.create("a", "abc")
-	s.ok(f.Close())
+	s.must(f.Close())
 	_, err := f.WriteAt([]byte("x"), 0)
-	s.is(err, fs.ErrClosed)
+	s.checkErr(err, fs.ErrClosed)
 	_, err = f.ReadAt(make([]byte, 1), 0)
-	s.is(err, fs.ErrClosed)
-	s.is(f.Sync(), fs.ErrClosed)
+	s.checkErr(err, fs.ErrClosed)
+	s.checkErr(f.Sync(), fs.ErrClosed)
 }

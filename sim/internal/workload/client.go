@@ -32,41 +32,41 @@ type client struct {
 	faults  clientFaults
 	known   map[string][]Known // what it learned of each key or prefix, the newest last
 	writes  int                // number of writes so far, which makes values unique
-	again   *history.Ask       // a write with an unknown outcome, which it repeats
+	retry   *history.Ask       // a write with an unknown outcome, which it repeats
 	stopped bool
 }
 
 // Known is what a client knows of a key. It needs that for conditional writes
 // and for watches.
 type Known struct {
-	Written uint64 // the index at which the key was written; 0: it is absent
-	Answer  uint64 // the index of the answer that said so
+	Written       uint64 // the index at which the key was written; 0: it is absent
+	ResponseIndex uint64 // the index of the answer that said so
 }
 
 // clientSpec configures a client.
 type clientSpec struct {
-	keys  int                 // it uses the keys k1, k2 and so on
-	think time.Duration       // the longest time between two requests
-	via   func() []check.Host // the running servers that it may use
-	mix   mix
-	stick bool // it always uses the same server, even while that is down
-	size  int  // the least length of its values, in bytes
+	keys   int                 // it uses the keys k1, k2 and so on
+	think  time.Duration       // the longest time between two requests
+	via    func() []check.Host // the running servers that it may use
+	mix    mix
+	sticky bool // it always uses the same server, even while that is down
+	size   int  // the least length of its values, in bytes
 
 	datacenter string // that it asks; "any": another one each time
 }
 
 // clientFaults are the random streams for the faults of a client, one for each
 // kind.
-type clientFaults struct{ impatience, retry, old, crash *rand.Rand }
+type clientFaults struct{ giveUp, retry, oldIndex, crash *rand.Rand }
 
 // How often the faults of clients strike. Shares are in ppm.
 const (
-	clientPatience = time.Second // the longest time that a client waits
-	shareImpatient = 50_000      // of the requests: the client waits only a tenth of that
-	shareRetried   = 500_000     // of the writes with an unknown outcome: the client repeats them
-	shareOld       = 200_000     // of the requests with an index: the client names an older one
-	shareCrashes   = 5_000       // of the requests: the client forgets all that it knows
-	clientWait     = 2 * time.Second
+	clientTimeout = time.Second // the longest time that a client waits
+	giveUpRate    = 50_000      // of the requests: the client waits only a tenth of that
+	retryRate     = 500_000     // of the writes with an unknown outcome: the client repeats them
+	oldIndexRate  = 200_000     // of the requests with an index: the client names an older one
+	crashRate     = 5_000       // of the requests: the client forgets all that it knows
+	maxWatchWait  = 2 * time.Second
 )
 
 // StartClients runs the "clients" step, which starts key-value clients.
@@ -86,9 +86,9 @@ func (s *Set) StartClients(st scenario.Step) error {
 		return err
 	}
 	group := s.world.Group()
-	via := func() []check.Host { return s.liveIn(group) }
+	via := func() []check.Host { return s.runningServersIn(group) }
 	if s.world.Datacenters() > 0 {
-		via = func() []check.Host { return s.upIn(group) } // client agents, too
+		via = func() []check.Host { return s.runningAgentsIn(group) } // client agents, too
 	}
 	if word, ok := st.Named["via"]; ok {
 		hs, err := s.world.Select(word)
@@ -99,7 +99,7 @@ func (s *Set) StartClients(st scenario.Step) error {
 			return slices.DeleteFunc(slices.Clone(hs), func(h check.Host) bool { return !runsServer(h) })
 		}
 	}
-	spec := clientSpec{keys: keys, think: think, via: via, mix: usual, stick: st.Named["stick"] == "1", datacenter: st.Named["dc"]}
+	spec := clientSpec{keys: keys, think: think, via: via, mix: defaultMix, sticky: st.Named["stick"] == "1", datacenter: st.Named["dc"]}
 	if dc := spec.datacenter; dc != "" && (s.world.Datacenters() == 0 || dc != "any" && s.world.DatacenterNamed(dc) == 0) {
 		return fmt.Errorf("dc=%s: there is no such datacenter", dc)
 	}
@@ -127,46 +127,46 @@ func (s *Set) addClient(group int, spec clientSpec) {
 			kernel.Stream(s.seed, "old index "+name), kernel.Stream(s.seed, "client crash "+name),
 		},
 	}
-	c.forget()
+	c.resetState()
 	s.clients = append(s.clients, c)
-	c.rest()
+	c.scheduleNext()
 }
 
-// strikes draws whether a fault of the client strikes, and counts the draw.
-func (c *client) strikes(f fault.Kind, r *rand.Rand, share fault.PPM) bool {
-	struck := fault.Chance(r, share)
-	c.ledger.Chance(f, share, struck)
-	return struck
+// roll draws whether a fault of the client strikes, and counts the draw.
+func (c *client) roll(f fault.Kind, r *rand.Rand, rate fault.PPM) bool {
+	fired := fault.Chance(r, rate)
+	c.ledger.Chance(f, rate, fired)
+	return fired
 }
 
-// forget simulates a crash of the client. Its last request is still under way,
+// resetState simulates a crash of the client. Its last request is still under way,
 // but the answer is ignored.
-func (c *client) forget() {
-	c.known, c.again = map[string][]Known{}, nil
+func (c *client) resetState() {
+	c.known, c.retry = map[string][]Known{}, nil
 }
 
-// rest pauses, and then makes the next request.
-func (c *client) rest() { c.world.After(kernel.Uniform(c.rand, 0, c.think), c.next) }
+// scheduleNext pauses, and then makes the next request.
+func (c *client) scheduleNext() { c.world.After(kernel.Uniform(c.rand, 0, c.think), c.next) }
 
 // next makes one request.
 func (c *client) next() {
 	if c.stopped {
 		return
 	}
-	a := c.draw()
-	via := c.server()
+	a := c.newRequest()
+	via := c.pickServer()
 	if via == nil {
-		c.rest() // the connection was refused
+		c.scheduleNext() // the connection was refused
 		return
 	}
 	c.request(via, a)
 }
 
-// server picks whom to ask, or returns nil if nobody answers there.
-func (c *client) server() check.Host {
+// pickServer picks whom to ask, or returns nil if nobody answers there.
+func (c *client) pickServer() check.Host {
 	pick := c.rand.Uint64()
 	servers := c.via()
-	if c.stick {
+	if c.sticky {
 		all := c.members(c.group)
 		if len(all) == 0 {
 			return nil
@@ -183,76 +183,76 @@ func (c *client) server() check.Host {
 	return servers[pick%uint64(len(servers))]
 }
 
-// pendingAsk is a request of a client on its way.
-type pendingAsk struct {
+// pendingRequest is a request of a client on its way.
+type pendingRequest struct {
 	history.Ask
-	client    *client
-	impatient bool
-	over      bool // the client waits no longer
+	client       *client
+	shortTimeout bool
+	finished     bool // the client waits no longer
 }
 
 // request asks, and goes on when the answer comes or the patience is over.
 func (c *client) request(via check.Host, a history.Ask) {
-	patience := clientPatience + a.Wait
-	t := &pendingAsk{Ask: a, client: c, impatient: c.strikes(fault.GiveUp, c.faults.impatience, shareImpatient)}
-	if t.impatient {
-		patience /= 10
+	timeout := clientTimeout + a.Wait
+	t := &pendingRequest{Ask: a, client: c, shortTimeout: c.roll(fault.GiveUp, c.faults.giveUp, giveUpRate)}
+	if t.shortTimeout {
+		timeout /= 10
 	}
-	c.world.After(patience, t.giveUp)
-	c.world.Ask(c.name, via, a, t.answered)
+	c.world.After(timeout, t.onTimeout)
+	c.world.Ask(c.name, via, a, t.onResponse)
 }
 
-// giveUp ends the wait, if there was no answer yet.
-func (t *pendingAsk) giveUp() {
-	if !t.over && t.impatient {
+// onTimeout ends the wait, if there was no answer yet.
+func (t *pendingRequest) onTimeout() {
+	if !t.finished && t.shortTimeout {
 		t.client.ledger.Effect(fault.GiveUp)
 	}
-	t.goOn(history.Unknown)
+	t.finish(history.Unknown)
 }
 
-// answered takes in the answer, which may come late.
-func (t *pendingAsk) answered(op *history.Op) {
-	t.client.world.Note(t.client.name, ended{op})
-	if !t.over {
-		t.client.learn(op)
+// onResponse takes in the answer, which may come late.
+func (t *pendingRequest) onResponse(op *history.Op) {
+	t.client.world.Note(t.client.name, opResult{op})
+	if !t.finished {
+		t.client.updateKnown(op)
 	}
-	t.goOn(op.Outcome)
+	t.finish(op.Outcome)
 }
 
-// goOn lets the client go on, unless it has.
-func (t *pendingAsk) goOn(o history.Outcome) {
-	if t.over {
+// finish lets the client go on, unless it has.
+func (t *pendingRequest) finish(o history.Outcome) {
+	if t.finished {
 		return
 	}
-	t.over = true
+	t.finished = true
 	c := t.client
-	retry := c.strikes(fault.Retry, c.faults.retry, shareRetried)
+	retry := c.roll(fault.Retry, c.faults.retry, retryRate)
 	if o == history.Unknown && t.Kind.Writes() && retry {
-		c.again = &t.Ask
+		c.retry = &t.Ask
 		c.ledger.Effect(fault.Retry)
 	}
-	if c.strikes(fault.ClientCrash, c.faults.crash, shareCrashes) {
-		c.forget()
+	if c.roll(fault.ClientCrash, c.faults.crash, crashRate) {
+		c.resetState()
 		c.ledger.Effect(fault.ClientCrash)
 	}
-	c.rest()
+	c.scheduleNext()
 }
 
-// learn notes what an answer told. What a stale read told may be older than what
+// updateKnown notes what an answer told. What a stale read told may be older than what
 // is known, unless it is always the same server that is asked.
-func (c *client) learn(op *history.Op) {
-	if op.Outcome != history.Acked || !op.Kind.Writes() && op.Mode == state.Stale && !c.stick {
+func (c *client) updateKnown(op *history.Op) {
+	if op.Outcome != history.Acked || !op.Kind.Writes() && op.Mode == state.Stale && !c.sticky {
 		return
 	}
-	for key, k := range Told(op) {
+	for key, k := range Observations(op) {
 		if old := c.known[key]; len(old) == 0 || old[len(old)-1] != k {
 			c.known[key] = append(old, k)
 		}
 	}
 }
 
-// Told returns what an answer tells of the keys.
-func Told(o *history.Op) iter.Seq2[string, Known] {
+// Observations returns what an answer tells of the keys.
+func Observations(o *history.Op) iter.Seq2[string, Known] {
 	return func(yield func(string, Known) bool) {
 		for _, f := range o.Found {
 			if !yield(f.Key, Known{f.Index, f.Index}) {
@@ -268,16 +268,16 @@ func Told(o *history.Op) iter.Seq2[string, Known] {
 	}
 }
 
-// knows returns what the client knows of a key: the last that it was told, or,
+// pickKnown returns what the client knows of a key: the last that it was told, or,
 // now and then, what it was told before.
-func (c *client) knows(key string) Known {
-	all, n := c.known[key], c.faults.old.Uint64()
-	old := c.strikes(fault.OldIndex, c.faults.old, shareOld)
+func (c *client) pickKnown(key string) Known {
+	all, n := c.known[key], c.faults.oldIndex.Uint64()
+	useOld := c.roll(fault.OldIndex, c.faults.oldIndex, oldIndexRate)
 	if len(all) == 0 {
 		return Known{}
 	}
 	last := all[len(all)-1]
-	if !old {
+	if !useOld {
 		return last
 	}
 	k := all[n%uint64(len(all))]
@@ -287,14 +287,14 @@ func (c *client) knows(key string) Known {
 	return k
 }
 
-// draw makes up a request, or the one that the client is not sure of, as a new
+// newRequest makes up a request, or the one that the client is not sure of, as a new
 // one with the same intent.
-func (c *client) draw() history.Ask {
+func (c *client) newRequest() history.Ask {
 	a := history.Ask{Key: "k" + strconv.Itoa(1+c.rand.IntN(c.keys))}
-	task := c.mix.draw(c.rand)
-	if c.again != nil {
-		a, c.again = *c.again, nil
-		a.Value = c.value()
+	task := c.mix.pick(c.rand)
+	if c.retry != nil {
+		a, c.retry = *c.retry, nil
+		a.Value = c.newValue()
 		return a
 	}
 	a.Kind, a.Mode, a.Datacenter = task.kind, task.mode, c.datacenter
@@ -302,7 +302,7 @@ func (c *client) draw() history.Ask {
 		a.Datacenter = fmt.Sprintf("dc%d", 1+c.rand.IntN(c.world.Datacenters()))
 	}
 	if a.Kind.Puts() {
-		a.Value = c.value()
+		a.Value = c.newValue()
 	}
 	switch a.Kind {
 	case history.List:
@@ -311,26 +311,26 @@ func (c *client) draw() history.Ask {
 		a.Key = "p" + a.Key[1:]
 	}
 	if a.Kind.Conditional() {
-		a.Want = c.knows(a.Key).Written
+		a.Want = c.pickKnown(a.Key).Written
 	}
-	if task.waits {
-		a.Past, a.Wait = c.knows(a.Key).Answer, kernel.Uniform(c.rand, 0, clientWait)
+	if task.blocking {
+		a.Past, a.Wait = c.pickKnown(a.Key).ResponseIndex, kernel.Uniform(c.rand, 0, maxWatchWait)
 	}
 	return a
 }
 
-// value makes up a value that nobody else writes.
-func (c *client) value() string {
+// newValue makes up a value that nobody else writes.
+func (c *client) newValue() string {
 	c.writes++
 	v := c.name + "." + strconv.Itoa(c.writes)
 	return v + strings.Repeat(".", max(c.size-len(v), 0))
 }
 
-// ended is the end of an operation, for the trace.
-type ended struct{ *history.Op }
+// opResult is the end of an operation, for the trace.
+type opResult struct{ *history.Op }
 
 // Mix adds to the hash of a trace how the operation ended.
-func (o ended) Mix(t Hash) {
+func (o opResult) Mix(t Hash) {
 	t.Mix(uint64(o.ID)<<16 | uint64(o.Kind)<<8 | uint64(o.Outcome))
 	t.Mix(o.Index)
 	for _, f := range o.Found {
@@ -341,10 +341,10 @@ func (o ended) Mix(t Hash) {
 
 // task is a kind of request that clients make.
 type task struct {
-	name  string
-	kind  history.Kind
-	mode  state.ReadMode
-	waits bool // it is a blocking query
+	name     string
+	kind     history.Kind
+	mode     state.ReadMode
+	blocking bool // it is a blocking query
 }
 
 var tasks = []task{
@@ -356,11 +356,11 @@ var tasks = []task{
 	{name: "stale", kind: history.Get, mode: state.Stale},
 	{name: "list", kind: history.List},
 	{name: "stale-list", kind: history.List, mode: state.Stale},
-	{name: "watch", kind: history.Get, waits: true},
-	{name: "watch-list", kind: history.List, waits: true},
+	{name: "watch", kind: history.Get, blocking: true},
+	{name: "watch-list", kind: history.List, blocking: true},
 	{name: "delete-cas", kind: history.DeleteCAS},
 	{name: "delete-tree", kind: history.DeleteTree},
-	{name: "stale-watch", kind: history.Get, mode: state.Stale, waits: true},
+	{name: "stale-watch", kind: history.Get, mode: state.Stale, blocking: true},
 	{name: "txn", kind: history.Txn},
 	{name: "txn-get", kind: history.TxnGet},
 	{name: "txn-consistent", kind: history.TxnGet, mode: state.Consistent},
@@ -370,12 +370,12 @@ var tasks = []task{
 // mix is how often a client makes each kind of request: a weight for each task.
 type mix []int
 
-// usual is the mix of clients of which nothing else is said. It has no weights
+// defaultMix is the mix of clients of which nothing else is said. It has no weights
 // for the last tasks.
-var usual = mix{8, 4, 2, 4, 4, 2, 2, 1, 1, 1}
+var defaultMix = mix{8, 4, 2, 4, 4, 2, 2, 1, 1, 1}
 
-// draw picks a task.
-func (m mix) draw(r *rand.Rand) task {
+// pick picks a task.
+func (m mix) pick(r *rand.Rand) task {
 	sum := 0
 	for _, w := range m {
 		sum += w

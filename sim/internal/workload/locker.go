@@ -28,14 +28,14 @@ import (
 type locker struct {
 	lockerSpec
 	*Set
-	name    string
-	group   int
-	rand    *rand.Rand
-	hand    *rand.Rand // what strays
-	made    int        // sessions so far
-	writes  int        // that strayed, so far
-	has     *leash     // nil: no session
-	stopped bool
+	name      string
+	group     int
+	rand      *rand.Rand
+	strayRand *rand.Rand    // what strays
+	sessions  int           // sessions so far
+	writes    int           // that strayed, so far
+	lease     *sessionLease // nil: no session
+	stopped   bool
 }
 
 // lockerSpec configures a locker.
@@ -50,25 +50,25 @@ type lockerSpec struct {
 	flags  bool // it acquires with flags, so that some writes change nothing else
 }
 
-// leash is what a locker knows of its session.
-type leash struct {
+// sessionLease is what a locker knows of its session.
+type sessionLease struct {
 	session kv.Session
 	since   time.Duration // when the last request began whose answer said that it lives
-	locks   []taken       // that it holds
+	locks   []heldLock    // that it holds
 }
 
-// taken is a lock that was acquired, with the index of the log entry that did it.
-type taken struct {
+// heldLock is a lock that was acquired, with the index of the log entry that did it.
+type heldLock struct {
 	key   string
 	index uint64
 }
 
-func (l *leash) holds(key string) bool {
-	return slices.ContainsFunc(l.locks, func(t taken) bool { return t.key == key })
+func (l *sessionLease) holds(key string) bool {
+	return slices.ContainsFunc(l.locks, func(t heldLock) bool { return t.key == key })
 }
 
-// trusts reports whether the session's TTL certainly has not run out.
-func (l *leash) trusts(now time.Duration) bool { return now < l.since+l.session.TTL }
+// valid reports whether the session's TTL certainly has not run out.
+func (l *sessionLease) valid(now time.Duration) bool { return now < l.since+l.session.TTL }
 
 // StartLockers starts clients that take locks.
 func (s *Set) StartLockers(st scenario.Step) (err error) {
@@ -102,72 +102,72 @@ func (s *Set) StartLockers(st scenario.Step) (err error) {
 // addLocker starts a locker.
 func (s *Set) addLocker(group int, spec lockerSpec) {
 	name := fmt.Sprintf("l%d", len(s.lockers)+1)
-	l := &locker{lockerSpec: spec, Set: s, name: name, group: group, rand: kernel.Stream(s.seed, "locker "+name), hand: kernel.Stream(s.seed, "strays "+name)}
+	l := &locker{lockerSpec: spec, Set: s, name: name, group: group, rand: kernel.Stream(s.seed, "locker "+name), strayRand: kernel.Stream(s.seed, "strays "+name)}
 	s.check.Sessions.Use()
 	s.lockers = append(s.lockers, l)
-	l.rest()
+	l.scheduleNext()
 }
 
-func (l *locker) rest() { l.world.After(kernel.Uniform(l.rand, 0, l.think), l.next) }
+func (l *locker) scheduleNext() { l.world.After(kernel.Uniform(l.rand, 0, l.think), l.next) }
 
 // next makes one request.
 func (l *locker) next() {
 	if l.stopped {
 		return
 	}
-	if l.has != nil && !l.has.trusts(l.world.Now()) && l.rand.IntN(4) == 0 {
-		l.has = nil // it gives it up
+	if l.lease != nil && !l.lease.valid(l.world.Now()) && l.rand.IntN(4) == 0 {
+		l.lease = nil // it gives it up
 	}
 	pick := l.rand.Uint64()
-	servers := l.liveIn(l.group)
+	servers := l.runningServersIn(l.group)
 	if len(servers) == 0 {
-		l.rest()
+		l.scheduleNext()
 		return
 	}
 	via := servers[pick%uint64(len(servers))]
-	o := l.draw(via)
+	o := l.newRequest(via)
 	if o == nil {
-		l.rest()
+		l.scheduleNext()
 		return
 	}
 	l.request(via, o)
 }
 
-// draw makes up a request, or nil.
-func (l *locker) draw(via check.Host) *LockOp {
+// newRequest makes up a request, or nil.
+func (l *locker) newRequest(via check.Host) *LockOp {
 	o := &LockOp{Client: l.name}
-	if l.strays > 0 && l.hand.IntN(100) < l.strays {
+	if l.strays > 0 && l.strayRand.IntN(100) < l.strays {
 		l.writes++
-		o.Kind = []LockKind{LockWrite, LockWrite, LockDelete, LockDeleteTree}[l.hand.IntN(4)]
-		o.Key, o.Value = fmt.Sprintf("lock%d", 1+l.hand.IntN(l.keys)), fmt.Sprintf("%s-%d", l.name, l.writes)
-		if e, _ := view(via).KV.Get(o.Key, nil); l.cas && e != nil && o.Kind == LockWrite && l.hand.IntN(2) == 0 {
+		o.Kind = []LockKind{LockWrite, LockWrite, LockDelete, LockDeleteTree}[l.strayRand.IntN(4)]
+		o.Key, o.Value = fmt.Sprintf("lock%d", 1+l.strayRand.IntN(l.keys)), fmt.Sprintf("%s-%d", l.name, l.writes)
+		if e, _ := view(via).KV.Get(o.Key, nil); l.cas && e != nil && o.Kind == LockWrite && l.strayRand.IntN(2) == 0 {
 			o.Kind, o.Want = LockCAS, e.ModifyIndex
 		}
 		return o
 	}
-	if l.has == nil {
+	if l.lease == nil {
 		o.Kind, o.Session = LockCreate, l.newSession(via)
 		return o
 	}
-	o.Session = l.has.session
+	o.Session = l.lease.session
 	key := fmt.Sprintf("lock%d", 1+l.rand.IntN(l.keys))
-	holds := len(l.has.locks) > 0
+	holdsLock := len(l.lease.locks) > 0
 	switch roll := l.rand.IntN(100); {
-	case roll < 40 || !l.has.trusts(l.world.Now()): // perhaps it lives still
+	case roll < 40 || !l.lease.valid(l.world.Now()): // perhaps it lives still
 		o.Kind = LockRenew
 	case roll < 75:
 		o.Kind, o.Key = LockAcquire, key
 		if l.flags {
-			o.Flags = l.hand.IntN(3)
+			o.Flags = l.strayRand.IntN(3)
 		}
-	case roll < 88 && holds:
-		o.Kind, o.Key = LockRelease, l.has.locks[0].key
+	case roll < 88 && holdsLock:
+		o.Kind, o.Key = LockRelease, l.lease.locks[0].key
 	case roll < 90:
 		o.Kind = LockDestroy
 	case roll < 93:
 		o.Kind, o.Key = LockRelease, key // perhaps another's
 	case roll < 95:
-		l.has = nil // it crashes, and another begins in its place
+		l.lease = nil // it crashes, and another begins in its place
 		return nil
 	default:
 		return nil
@@ -178,91 +178,91 @@ func (l *locker) draw(via check.Host) *LockOp {
 // newSession makes up a session, on the node of some agent, with some of the
 // checks that the catalog has of it.
 func (l *locker) newSession(via check.Host) kv.Session {
-	l.made++
-	x := kv.Session{
-		ID: fmt.Sprintf("%s.%d", l.name, l.made), Behavior: kv.BehaviorRelease,
+	l.sessions++
+	session := kv.Session{
+		ID: fmt.Sprintf("%s.%d", l.name, l.sessions), Behavior: kv.BehaviorRelease,
 		TTL: l.ttl/3 + kernel.Uniform(l.rand, 0, l.ttl*2/3), LockDelay: kernel.Uniform(l.rand, 0, l.delay),
 	}
 	if l.rand.IntN(2) == 0 {
-		x.Behavior = kv.BehaviorDelete
+		session.Behavior = kv.BehaviorDelete
 	}
 	if l.rand.IntN(4) == 0 {
-		x.LockDelay = 0
+		session.LockDelay = 0
 	}
 	c := view(via).Catalog
 	nodes, _ := c.Nodes(nil)
 	nodes = slices.DeleteFunc(nodes, func(n *catalog.Node) bool { return model.Owns(n.Node) })
 	if len(nodes) == 0 {
-		x.Node = via.Name() // which will be refused
-		return x
+		session.Node = via.Name() // which will be refused
+		return session
 	}
-	x.Node = nodes[l.rand.IntN(len(nodes))].Node
-	checks, _ := c.NodeChecks(x.Node, nil)
+	session.Node = nodes[l.rand.IntN(len(nodes))].Node
+	checks, _ := c.NodeChecks(session.Node, nil)
 	for _, k := range checks {
 		if l.rand.IntN(2) == 0 {
-			x.NodeChecks = append(x.NodeChecks, k.CheckID)
+			session.NodeChecks = append(session.NodeChecks, k.CheckID)
 		}
 	}
-	return x
+	return session
 }
 
 // request asks, and goes on when the answer comes or the patience is over.
 func (l *locker) request(via check.Host, o *LockOp) {
-	has, waiting := l.has, true
+	lease, waiting := l.lease, true
 	switch o.Kind { // what it gives up it trusts in no more
 	case LockRelease:
-		has.locks = slices.DeleteFunc(has.locks, func(t taken) bool { return t.key == o.Key })
+		lease.locks = slices.DeleteFunc(lease.locks, func(t heldLock) bool { return t.key == o.Key })
 	case LockDestroy:
-		has.locks = nil
+		lease.locks = nil
 	}
-	l.world.After(clientPatience, func() {
+	l.world.After(clientTimeout, func() {
 		if waiting {
-			waiting, l.has = false, nil
-			l.rest()
+			waiting, l.lease = false, nil
+			l.scheduleNext()
 		}
 	})
 	l.world.Lock(via, o, func(o *LockOp) {
 		l.world.Note(l.name, o)
 		if waiting {
 			waiting = false
-			l.learn(has, o)
-			l.rest()
+			l.handleResponse(lease, o)
+			l.scheduleNext()
 		}
 	})
 }
 
-// learn takes in an answer.
-func (l *locker) learn(has *leash, o *LockOp) {
+// handleResponse takes in an answer.
+func (l *locker) handleResponse(lease *sessionLease, o *LockOp) {
 	switch {
 	case o.Outcome == history.Unknown, o.Outcome == history.Refused && o.Kind != LockCreate, o.Kind == LockDestroy:
-		l.has = nil
+		l.lease = nil
 	case o.Kind == LockCreate && o.Outcome == history.Acked:
-		l.has = &leash{session: o.Session, since: o.Begin}
+		l.lease = &sessionLease{session: o.Session, since: o.Begin}
 	case o.Kind == LockRenew && o.Outcome == history.Acked:
-		has.since = o.Begin
+		lease.since = o.Begin
 	case o.Kind == LockRenew && o.Outcome == history.Unmet:
-		l.has = nil // it has ended
-	case o.Kind == LockAcquire && o.Outcome == history.Acked && !has.holds(o.Key):
-		has.locks = append(has.locks, taken{o.Key, o.Index})
-		l.check.Sessions.Holds(o.Via, l.holding(taken{o.Key, o.Index}), o, l.others())
+		l.lease = nil // it has ended
+	case o.Kind == LockAcquire && o.Outcome == history.Acked && !lease.holds(o.Key):
+		lease.locks = append(lease.locks, heldLock{o.Key, o.Index})
+		l.check.Sessions.Holds(o.Via, l.holding(heldLock{o.Key, o.Index}), o, l.otherHoldings())
 	}
 }
 
 // holding describes a lock of a locker to the checkers.
-func (l *locker) holding(t taken) check.Holding {
+func (l *locker) holding(t heldLock) check.Holding {
 	return check.Holding{
-		Client: l.name, Session: l.has.session.ID, Key: t.key, Index: t.index,
-		Since: l.has.since, Trusts: l.has.trusts(l.world.Now()),
+		Client: l.name, Session: l.lease.session.ID, Key: t.key, Index: t.index,
+		Since: l.lease.since, Trusts: l.lease.valid(l.world.Now()),
 	}
 }
 
-// others returns the locks that the other lockers of the group hold.
-func (l *locker) others() (list []check.Holding) {
+// otherHoldings returns the locks that the other lockers of the group hold.
+func (l *locker) otherHoldings() (list []check.Holding) {
 	for _, other := range l.lockers {
-		if other == l || other.group != l.group || other.has == nil {
+		if other == l || other.group != l.group || other.lease == nil {
 			continue
 		}
-		for _, t := range other.has.locks {
+		for _, t := range other.lease.locks {
 			list = append(list, other.holding(t))
 		}
 	}

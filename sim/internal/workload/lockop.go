@@ -72,22 +72,22 @@ func (o *LockOp) Command() []byte {
 
 // String tells what was asked for and how it ended.
 func (o *LockOp) String() string {
-	what := lockKindNames[o.Kind]
+	text := lockKindNames[o.Kind]
 	switch o.Kind {
 	case LockCreate:
-		what += fmt.Sprintf(" %s on %s, TTL %v", o.Session.ID, o.Session.Node, o.Session.TTL)
+		text += fmt.Sprintf(" %s on %s, TTL %v", o.Session.ID, o.Session.Node, o.Session.TTL)
 	case LockRenew, LockDestroy:
-		what += " " + o.Session.ID
+		text += " " + o.Session.ID
 	case LockDelete, LockDeleteTree, LockWrite, LockCAS:
-		what += " " + o.Key
+		text += " " + o.Key
 	default:
-		what += fmt.Sprintf(" %s for %s", o.Key, o.Session.ID)
+		text += fmt.Sprintf(" %s for %s", o.Key, o.Session.ID)
 	}
-	what += " via " + o.Via + ": " + o.Outcome.String()
+	text += " via " + o.Via + ": " + o.Outcome.String()
 	if o.Err != nil {
-		what += ": " + o.Err.Error()
+		text += ": " + o.Err.Error()
 	}
-	return what
+	return text
 }
 
 // Mix adds to the hash of a trace how the request ended.
@@ -98,7 +98,7 @@ func (o *LockOp) Line() string {
 	via := fmt.Sprintf(" via %s", o.Via)
 	switch o.Kind {
 	case LockCreate:
-		return "session " + sessionWords(&o.Session) + via
+		return "session " + sessionArgs(&o.Session) + via
 	case LockRenew:
 		return "renew " + o.Session.ID + via
 	case LockDestroy:
@@ -120,14 +120,14 @@ func (o *LockOp) Line() string {
 	return "release " + o.Key + " " + o.Session.ID + via
 }
 
-// sessionWords returns the arguments of a step that begins the session.
-func sessionWords(x *kv.Session) string {
-	words := fmt.Sprintf("%s on=%s ttl=%v", x.ID, x.Node, x.TTL)
-	if x.LockDelay > 0 {
-		words += fmt.Sprintf(" delay=%v", x.LockDelay)
+// sessionArgs returns the arguments of a step that begins the session.
+func sessionArgs(session *kv.Session) string {
+	args := fmt.Sprintf("%s on=%s ttl=%v", session.ID, session.Node, session.TTL)
+	if session.LockDelay > 0 {
+		args += fmt.Sprintf(" delay=%v", session.LockDelay)
 	}
-	if x.Behavior == kv.BehaviorDelete {
-		words += " behavior=delete"
+	if session.Behavior == kv.BehaviorDelete {
+		args += " behavior=delete"
 	}
-	return words + " checks=" + cmp.Or(strings.Join(x.NodeChecks, ","), "none")
+	return args + " checks=" + cmp.Or(strings.Join(session.NodeChecks, ","), "none")
 }

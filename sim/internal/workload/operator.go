@@ -50,7 +50,7 @@ func (s *Set) addServices(n, names int, flip time.Duration) error {
 	o := &operator{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("services %d", len(s.operators))), flip: flip}
 	for i := range n {
 		h, name := hs[i%len(hs)], fmt.Sprintf("s%d", 1+i%names)
-		a, err := s.world.Install(h, definition(o.rand, name, fmt.Sprintf("%s-%d", name, len(h.Instances())+1)))
+		a, err := s.world.Install(h, randomService(o.rand, name, fmt.Sprintf("%s-%d", name, len(h.Instances())+1)))
 		if err != nil {
 			return err
 		}
@@ -58,17 +58,17 @@ func (s *Set) addServices(n, names int, flip time.Duration) error {
 	}
 	s.operators = append(s.operators, o)
 	if flip > 0 {
-		o.rest()
+		o.scheduleNext()
 	}
 	return nil
 }
 
-// definition draws how an instance is checked.
-func definition(r *rand.Rand, name, id string) local.Service {
+// randomService draws how an instance is checked.
+func randomService(r *rand.Rand, name, id string) local.Service {
 	c := local.Check{Probe: local.Probe{Kind: local.KindTTL, TTL: time.Duration(5+r.IntN(10)) * time.Second}}
 	if r.IntN(2) == 0 {
-		every := time.Duration(1+r.IntN(10)) * time.Second
-		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: every, Timeout: every}
+		interval := time.Duration(1+r.IntN(10)) * time.Second
+		c.Probe = local.Probe{Kind: local.KindHTTP, Target: "http://localhost/health", Interval: interval, Timeout: interval}
 	}
 	if r.IntN(3) == 0 {
 		c.Policy.DeregisterAfter = local.MinDeregisterAfter
@@ -79,7 +79,7 @@ func definition(r *rand.Rand, name, id string) local.Service {
 	return local.Service{Spec: catalog.Service{Service: name, ID: id}, Checks: []local.Check{c}}
 }
 
-func (o *operator) rest() {
+func (o *operator) scheduleNext() {
 	if !o.stopped {
 		o.world.After(kernel.Uniform(o.rand, 0, 2*o.flip), o.act)
 	}
@@ -102,26 +102,26 @@ func (o *operator) retag(a Service) {
 // registered.
 func (o *operator) act() {
 	a := o.apps[o.rand.IntN(len(o.apps))]
-	what := o.rand.IntN(8)
+	roll := o.rand.IntN(8)
 	switch {
 	case o.stopped:
 		return
 	case !a.Registered() && a.Host().Agent() != nil:
 		a.Register()
-	case what == 0 && a.Registered():
+	case roll == 0 && a.Registered():
 		a.Deregister()
-	case what == 1 && a.Registered():
+	case roll == 1 && a.Registered():
 		o.retag(a)
-	case what < 3:
+	case roll < 3:
 		a.SetStatus(catalog.Critical)
-	case what == 3:
+	case roll == 3:
 		a.SetStatus(catalog.Warning)
-	case what == 4:
+	case roll == 4:
 		a.SetStatus(Silent)
 	default:
 		a.SetStatus(catalog.Passing)
 	}
-	o.rest()
+	o.scheduleNext()
 }
 
 // Silent is what turns an instance into one that does not report to its check;

@@ -18,11 +18,11 @@ import (
 // resolver is an app that looks services up, again and again.
 type resolver struct {
 	*Set
-	rand    *rand.Rand
-	think   time.Duration // the longest time between two look-ups
-	queries bool          // it also uses prepared queries
-	made    int           // of those, by it
-	stopped bool
+	rand           *rand.Rand
+	think          time.Duration // the longest time between two look-ups
+	queries        bool          // it also uses prepared queries
+	queriesCreated int           // of those, by it
+	stopped        bool
 }
 
 // StartLookups starts apps that look services up.
@@ -38,23 +38,23 @@ func (s *Set) StartLookups(st scenario.Step) error {
 	for range n {
 		r := &resolver{Set: s, rand: kernel.Stream(s.seed, fmt.Sprintf("resolver %d", len(s.resolvers)+1)), think: think, queries: st.Named["queries"] == "1"}
 		s.resolvers = append(s.resolvers, r)
-		s.world.After(kernel.Uniform(r.rand, 0, think), r.ask)
+		s.world.After(kernel.Uniform(r.rand, 0, think), r.next)
 	}
 	return nil
 }
 
-// ask makes one look-up at the agent of a host that runs.
-func (r *resolver) ask() {
+// next makes one look-up at the agent of a host that runs.
+func (r *resolver) next() {
 	if r.stopped {
 		return
 	}
-	r.world.After(kernel.Uniform(r.rand, 0, r.think), r.ask)
-	hs, names := r.upIn(r.world.Group()), r.world.ServiceNames()
-	pick, which := r.rand.Uint64(), r.rand.Uint64()
+	r.world.After(kernel.Uniform(r.rand, 0, r.think), r.next)
+	hs, names := r.runningAgentsIn(r.world.Group()), r.world.ServiceNames()
+	hostPick, namePick := r.rand.Uint64(), r.rand.Uint64()
 	if len(hs) == 0 || len(names) == 0 {
 		return
 	}
-	h, name := hs[pick%uint64(len(hs))], names[which%uint64(len(names))]
+	h, name := hs[hostPick%uint64(len(hs))], names[namePick%uint64(len(names))]
 	if r.queries && runsServer(h) && r.rand.IntN(2) == 0 {
 		r.query(h, name)
 		return
@@ -67,17 +67,17 @@ func (r *resolver) ask() {
 // session, if there are some, as often as not.
 func (r *resolver) query(h check.Host, service string) {
 	name := "q-" + service
-	bind, which := r.rand.IntN(2) == 0, r.rand.Uint64()
+	bind, sessionPick := r.rand.IntN(2) == 0, r.rand.Uint64()
 	r.world.Execute(h, name, r.rand, func(a check.Answer) {
 		if !errors.Is(a.Err, catalog.ErrNoQuery) || h.Agent() == nil {
 			return
 		}
-		r.made++
+		r.queriesCreated++
 		session := ""
-		if xs, _ := view(h).KV.Sessions(nil); bind && len(xs) > 0 {
-			session = xs[which%uint64(len(xs))].ID
+		if sessions, _ := view(h).KV.Sessions(nil); bind && len(sessions) > 0 {
+			session = sessions[sessionPick%uint64(len(sessions))].ID
 		}
-		r.world.Submit(h.Agent(), CreateQuery(fmt.Sprintf("%s.%d", name, r.made), name, service, session), func(server.Answer) {})
+		r.world.Submit(h.Agent(), CreateQuery(fmt.Sprintf("%s.%d", name, r.queriesCreated), name, service, session), func(server.Response) {})
 	})
 }
 

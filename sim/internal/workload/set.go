@@ -18,7 +18,7 @@ type Set struct {
 	users     []*user
 	operators []*operator
 	resolvers []*resolver
-	tokens    *tokenWork // or nil
+	tokens    *tokenWorkload // or nil
 }
 
 // NewSet returns an empty Set whose workloads derive their random streams from seed.
@@ -70,13 +70,13 @@ func (s *Set) members(group int) []check.Host {
 	return s.hostsIn(group, func(check.Host) bool { return true })
 }
 
-// upIn returns the hosts of a group that have a running agent.
-func (s *Set) upIn(group int) []check.Host {
+// runningAgentsIn returns the hosts of a group that have a running agent.
+func (s *Set) runningAgentsIn(group int) []check.Host {
 	return s.hostsIn(group, func(h check.Host) bool { return h.Agent() != nil })
 }
 
-// liveIn returns the hosts of a group that have a running server.
-func (s *Set) liveIn(group int) []check.Host { return s.hostsIn(group, runsServer) }
+// runningServersIn returns the hosts of a group that have a running server.
+func (s *Set) runningServersIn(group int) []check.Host { return s.hostsIn(group, runsServer) }
 
 func runsServer(h check.Host) bool {
 	a := h.Agent()

@@ -54,11 +54,11 @@ func (u *user) next() {
 		return
 	}
 	u.world.After(kernel.Uniform(u.rand, time.Millisecond, u.think), u.next)
-	live := u.liveIn(u.group)
-	if len(live) == 0 {
+	servers := u.runningServersIn(u.group)
+	if len(servers) == 0 {
 		return
 	}
-	via := live[u.rand.IntN(len(live))]
+	via := servers[u.rand.IntN(len(servers))]
 	if u.restores && u.rand.IntN(20) == 0 {
 		u.saveOrRestore(via)
 		return
@@ -66,17 +66,17 @@ func (u *user) next() {
 	if v := view(via); u.rand.IntN(20) == 0 { // what the model leaves to the comparison of servers
 		config := v.AutopilotConfig()
 		config.MaxTrailingLogs = 250 + u.rand.Uint64N(3)
-		u.world.Submit(via.Agent(), state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Answer) {})
+		u.world.Submit(via.Agent(), state.CASAutopilotCommand(config, v.Autopilot.ModifyIndex), func(server.Response) {})
 	}
 	for n := 1 + u.rand.IntN(4); n > 0 && via.Agent() != nil; n-- {
 		p := via.Agent()
 		c := model.Draw(u.rand, p.Server().View())
 		u.check.Stores.Submits(c)
 		command := c.Encode()
-		u.world.Submit(p, command, func(a server.Answer) {
-			u.world.Note(u.name, commanded{c, a})
-			if a.Err == nil {
-				u.check.Stores.Result(p, command, a.Result)
+		u.world.Submit(p, command, func(resp server.Response) {
+			u.world.Note(u.name, commandResult{c, resp})
+			if resp.Err == nil {
+				u.check.Stores.Result(p, command, resp.Result)
 			}
 		})
 	}
@@ -96,30 +96,30 @@ func (u *user) saveOrRestore(via check.Host) {
 
 // Flood writes so many keys that the store treats their deletion in another way.
 func (s *Set) Flood(scenario.Step) error {
-	live := s.liveIn(s.world.Group())
-	if len(live) == 0 {
+	servers := s.runningServersIn(s.world.Group())
+	if len(servers) == 0 {
 		s.world.Say("--", "flood does nothing: no server runs")
 		return nil
 	}
 	for _, c := range model.Flood() {
-		if via := live[0].Agent(); via != nil {
-			s.world.Submit(via, c.Encode(), func(server.Answer) {})
+		if via := servers[0].Agent(); via != nil {
+			s.world.Submit(via, c.Encode(), func(server.Response) {})
 		}
 	}
 	return nil
 }
 
-// commanded is the end of a user's command, for the trace.
-type commanded struct {
+// commandResult is the end of a user's command, for the trace.
+type commandResult struct {
 	command model.Command
-	answer  server.Answer
+	resp    server.Response
 }
 
-func (c commanded) String() string {
-	if c.answer.Err != nil {
-		return fmt.Sprintf("%v: %v", c.command, c.answer.Err)
+func (c commandResult) String() string {
+	if c.resp.Err != nil {
+		return fmt.Sprintf("%v: %v", c.command, c.resp.Err)
 	}
-	return fmt.Sprintf("%v: %s at index %d", c.command, model.OutcomeOf(c.answer.Result).Status, c.answer.Result.Index)
+	return fmt.Sprintf("%v: %s at index %d", c.command, model.OutcomeOf(c.resp.Result).Status, c.resp.Result.Index)
 }
 
-func (c commanded) Mix(t Hash) { t.Mix(c.answer.Result.Index) }
+func (c commandResult) Mix(t Hash) { t.Mix(c.resp.Result.Index) }

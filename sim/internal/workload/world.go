@@ -40,9 +40,9 @@ type Simulator interface {
 	ServiceNames() []string
 
 	// Say adds a line to the trace.
-	Say(who, format string, args ...any)
+	Say(source, format string, args ...any)
 	// Note adds an event to the trace's hash, and prints it in a verbose trace.
-	Note(who string, e Event)
+	Note(source string, e Event)
 }
 
 // Cluster sends requests to agents, which must be running. A done callback is
@@ -53,7 +53,7 @@ type Cluster interface {
 	// Lock sends a session or lock request to a server and fills in its result.
 	Lock(via check.Host, o *LockOp, done func(*LockOp))
 	// Submit sends an encoded log command to a server.
-	Submit(at check.Agent, command []byte, done func(server.Answer))
+	Submit(at check.Agent, command []byte, done func(server.Response))
 	// Restore restores a snapshot through a server.
 	Restore(client string, via check.Host, backup []byte)
 	// LookUp sends a DNS query for a service. Only the checkers see the response.

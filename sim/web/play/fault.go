@@ -16,8 +16,8 @@ type Fault struct {
 	Step string // such as "crash n1"
 }
 
-// aftermath is how long a run goes on after a fault at least, to show its effect.
-const aftermath = 10 * time.Second
+// minTimeAfterFault is how long a run goes on after a fault at least, to show its effect.
+const minTimeAfterFault = 10 * time.Second
 
 // addTo returns the scenario with the line "when AT: STEP" before the step that is
 // under way at that time. The run stays the same up to the fault: the line takes no
@@ -25,15 +25,15 @@ const aftermath = 10 * time.Second
 func (f Fault) addTo(s *scenario.Scenario, seed uint64) (*scenario.Scenario, error) {
 	var done []time.Duration
 	// If a step is impossible, the run with the fault reports that.
-	r, _ := world.Play(s, world.Options{Seed: seed, Done: &done, Until: f.At + aftermath, MaxEvents: mostEvents})
+	r, _ := world.Play(s, world.Options{Seed: seed, Done: &done, Until: f.At + minTimeAfterFault, MaxEvents: maxEvents})
 	lines := strings.Split(strings.TrimRight(s.Text, "\n"), "\n")
-	place := len(lines)
+	pos := len(lines)
 	if i, _ := slices.BinarySearch(done, f.At); i < len(s.Steps) {
-		place = s.Steps[i].Line - 1
+		pos = s.Steps[i].Line - 1
 	}
-	lines = slices.Insert(lines, place, fmt.Sprintf("when %v: %s", f.At, f.Step))
-	if len(done) == len(s.Steps) && r.Virtual < f.At+aftermath {
-		lines = append(lines, fmt.Sprintf("wait %v", aftermath))
+	lines = slices.Insert(lines, pos, fmt.Sprintf("when %v: %s", f.At, f.Step))
+	if len(done) == len(s.Steps) && r.Virtual < f.At+minTimeAfterFault {
+		lines = append(lines, fmt.Sprintf("wait %v", minTimeAfterFault))
 	}
 	return scenario.Parse(s.Name, strings.Join(lines, "\n")+"\n")
 }

@@ -38,8 +38,8 @@ type Reply struct {
 	Partial bool          `json:"partial"` // it is a preview, and has only Text, Title and View
 }
 
-// mostEvents bounds a run, because its record must fit into a browser's memory.
-const mostEvents = 400_000
+// maxEvents bounds a run, because its record must fit into a browser's memory.
+const maxEvents = 400_000
 
 // previewEvents is the length of a preview. So many events fill a screen.
 const previewEvents = 1000
@@ -47,13 +47,13 @@ const previewEvents = 1000
 // Run plays what the request names.
 func Run(q Request) Reply {
 	r := Reply{Text: q.Text}
-	if err := r.play(q); err != nil {
+	if err := r.run(q); err != nil {
 		r.Error = strings.TrimPrefix(err.Error(), "sim: ")
 	}
 	return r
 }
 
-func (r *Reply) play(q Request) error {
+func (r *Reply) run(q Request) error {
 	seed, err := strconv.ParseUint(q.Seed, 10, 64)
 	if err != nil {
 		return fmt.Errorf("the seed %q is not a whole number from 0", q.Seed)
@@ -70,7 +70,7 @@ func (r *Reply) play(q Request) error {
 		return err
 	}
 	var trace strings.Builder
-	o := world.Options{Seed: seed, Out: &trace, Record: true, Details: true, MaxEvents: mostEvents}
+	o := world.Options{Seed: seed, Out: &trace, Record: true, Details: true, MaxEvents: maxEvents}
 	if q.Preview {
 		o.MaxEvents = previewEvents
 	}
@@ -97,8 +97,8 @@ func (r *Reply) play(q Request) error {
 		window.To = result.Virtual
 	}
 	r.View = new(story.NewView(result.Record, x, window))
-	if result.Counts.Events > mostEvents {
-		return fmt.Errorf("the browser stops a run after %d events; sim run plays all of it", mostEvents)
+	if result.Counts.Events > maxEvents {
+		return fmt.Errorf("the browser stops a run after %d events; sim run plays all of it", maxEvents)
 	}
 	return stepErr
 }

@@ -38,27 +38,27 @@ func TestDetailsAreDrawnAndDoNotChangeTheRun(t *testing.T) {
 	}
 }
 
-func TestAPreviewIsTheBeginningOfALongRunAndAllOfAShortOne(t *testing.T) {
+func TestPreviewTruncatesOnlyLongRuns(t *testing.T) {
 	r := Run(Request{Name: "minority", Seed: "3", From: "20s", Preview: true})
 	if !r.Partial || r.Error != "" || r.Hash != "" || r.Title == "" || !strings.Contains(r.View.SVG, "leads term 1") {
 		t.Errorf("a long run: partial %v, error %q, hash %q, title %q", r.Partial, r.Error, r.Hash, r.Title)
 	}
 	q := Request{Text: "servers 3\nexpect leader\nput a 1\n", Seed: "1"}
-	whole := Run(q)
+	full := Run(q)
 	q.Preview = true
-	if !reflect.DeepEqual(Run(q), whole) {
+	if !reflect.DeepEqual(Run(q), full) {
 		t.Error("the preview of a short run differs from the run")
 	}
 }
 
-func TestAFaultStrikesAtItsMomentAndKeepsThePast(t *testing.T) {
+func TestFaultFiresOnTimeWithoutChangingEarlierEvents(t *testing.T) {
 	testdepth.SkipIfShort(t, "it runs whole scenarios")
 	const text = "servers 5\nexpect leader\npartition halves\nwait 2s\nmark healed\nheal\nat 3s put a 1 outcome=any\n"
 	before := Run(Request{Text: text, Seed: "1"})
 	for _, at := range []time.Duration{100 * time.Millisecond, 1500 * time.Millisecond, 4 * time.Second, before.Virtual + time.Microsecond} {
 		r := Run(Request{Text: text, Seed: "1", Fault: &Fault{at, "isolate n2"}})
-		past, _, struck := strings.Cut(r.Trace, fmt.Sprintf("%12.6f  --     isolate n2\n", at.Seconds()))
-		if !struck || !strings.HasPrefix(before.Trace, past) || r.Rule == "" && r.Virtual < at+aftermath/2 {
+		past, _, fired := strings.Cut(r.Trace, fmt.Sprintf("%12.6f  --     isolate n2\n", at.Seconds()))
+		if !fired || !strings.HasPrefix(before.Trace, past) || r.Rule == "" && r.Virtual < at+minTimeAfterFault/2 {
 			t.Errorf("at %v: %s\n%s\n%s", at, r.Error, r.Text, r.Trace)
 		}
 		if again := Run(Request{Text: r.Text, Seed: "1"}); again.Hash != r.Hash {
@@ -69,7 +69,7 @@ func TestAFaultStrikesAtItsMomentAndKeepsThePast(t *testing.T) {
 
 // A reader's fault may spoil what the scenario expects. It must not make correct code
 // look wrong, not even during "quiet".
-func TestAFaultBreaksNoRuleOfTheProtocols(t *testing.T) {
+func TestAddedFaultViolatesNoProtocolInvariant(t *testing.T) {
 	testdepth.SkipUnlessFull(t, "it runs a scenario eight times")
 	for _, step := range []string{"crash n2", "isolate n3", "pause n2 for 5s", "disk n2 sync=200ms"} {
 		for _, at := range []time.Duration{41 * time.Second, 99 * time.Second} {
@@ -81,7 +81,7 @@ func TestAFaultBreaksNoRuleOfTheProtocols(t *testing.T) {
 	}
 }
 
-func TestABadRequestGetsAnError(t *testing.T) {
+func TestInvalidRequestReturnsError(t *testing.T) {
 	for want, q := range map[string]Request{
 		`the seed "-1"`:    {Name: "first-light", Seed: "-1"},
 		"no scenario":      {Name: "last-light", Seed: "1"},

@@ -46,10 +46,10 @@ func Check(d api.CheckDefinition, from local.Source) (local.Check, []string, err
 type warnings []string
 
 // clamp returns the number within the limits that is closest to n.
-func (w *warnings) clamp(field string, n, least, most int) int {
-	used := min(max(n, least), most)
+func (w *warnings) clamp(field string, n, lo, hi int) int {
+	used := min(max(n, lo), hi)
 	if used != n {
-		*w = append(*w, fmt.Sprintf("%s: %d is not between %d and %d, so %d is used", field, n, least, most, used))
+		*w = append(*w, fmt.Sprintf("%s: %d is not between %d and %d, so %d is used", field, n, lo, hi, used))
 	}
 	return used
 }
@@ -64,18 +64,18 @@ func (w *warnings) optional(field string, d time.Duration) time.Duration {
 }
 
 func checkFrom(d api.CheckDefinition, from local.Source, w *warnings) (local.Check, error) {
-	const most = 1 << 30
+	const maxValue = 1 << 30
 	p, err := probeFrom(d)
 	p.Timeout = w.optional("timeout", p.Timeout)
 	return local.Check{
 		ID: d.ID, Name: d.Name, Notes: d.Notes, ServiceID: d.ServiceID, Status: strings.ToLower(d.Status),
 		Probe: p,
 		Policy: local.Policy{
-			SuccessBeforePassing:   w.clamp("success_before_passing", d.SuccessBeforePassing, 0, most),
-			FailuresBeforeWarning:  w.clamp("failures_before_warning", d.FailuresBeforeWarning, 0, most),
-			FailuresBeforeCritical: w.clamp("failures_before_critical", d.FailuresBeforeCritical, 0, most),
+			SuccessBeforePassing:   w.clamp("success_before_passing", d.SuccessBeforePassing, 0, maxValue),
+			FailuresBeforeWarning:  w.clamp("failures_before_warning", d.FailuresBeforeWarning, 0, maxValue),
+			FailuresBeforeCritical: w.clamp("failures_before_critical", d.FailuresBeforeCritical, 0, maxValue),
 			DeregisterAfter:        w.optional("deregister_critical_service_after", time.Duration(d.DeregisterCriticalServiceAfter)),
-			OutputMax:              w.clamp("output_max_size", d.OutputMaxSize, 0, most),
+			OutputMax:              w.clamp("output_max_size", d.OutputMaxSize, 0, maxValue),
 		},
 		Source: from,
 	}, err
@@ -88,22 +88,22 @@ func probeFrom(d api.CheckDefinition) (local.Probe, error) {
 		Interval: time.Duration(d.Interval), Timeout: time.Duration(d.Timeout), TTL: time.Duration(d.TTL),
 	}
 	kinds := 0
-	is := func(given bool, k local.Kind, target string) {
-		if given {
+	addKind := func(isSet bool, k local.Kind, target string) {
+		if isSet {
 			kinds++
 			p.Kind, p.Target = k, target
 		}
 	}
-	is(d.TTL != 0, local.KindTTL, "")
-	is(d.Container != "", local.KindDocker, d.Container)
-	is(d.Container == "" && (d.Script != "" || len(d.Args) > 0), local.KindScript, "")
-	is(d.HTTP != "", local.KindHTTP, d.HTTP)
-	is(d.TCP != "", local.KindTCP, d.TCP)
-	is(d.UDP != "", local.KindUDP, d.UDP)
-	is(d.GRPC != "", local.KindGRPC, d.GRPC)
-	is(d.H2PING != "", local.KindH2Ping, d.H2PING)
-	is(d.AliasService != "" && d.AliasNode == "", local.KindAlias, d.AliasService)
-	is(d.AliasNode != "", local.KindNodeAlias, d.AliasService)
+	addKind(d.TTL != 0, local.KindTTL, "")
+	addKind(d.Container != "", local.KindDocker, d.Container)
+	addKind(d.Container == "" && (d.Script != "" || len(d.Args) > 0), local.KindScript, "")
+	addKind(d.HTTP != "", local.KindHTTP, d.HTTP)
+	addKind(d.TCP != "", local.KindTCP, d.TCP)
+	addKind(d.UDP != "", local.KindUDP, d.UDP)
+	addKind(d.GRPC != "", local.KindGRPC, d.GRPC)
+	addKind(d.H2PING != "", local.KindH2Ping, d.H2PING)
+	addKind(d.AliasService != "" && d.AliasNode == "", local.KindAlias, d.AliasService)
+	addKind(d.AliasNode != "", local.KindNodeAlias, d.AliasService)
 	if kinds != 1 {
 		return p, fmt.Errorf("a check needs exactly one of TTL, Args, HTTP, TCP, UDP, GRPC, H2PING and AliasService; this one has %d", kinds)
 	}

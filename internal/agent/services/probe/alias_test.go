@@ -9,7 +9,7 @@ import (
 	"praetor/internal/local"
 )
 
-func TestAnAliasFollowsAnotherNode(t *testing.T) {
+func TestAliasFollowsAnotherNode(t *testing.T) {
 	r := New(Options{Aliased: func(_ context.Context, c local.Check) (local.View, error) {
 		switch c.Probe.Node {
 		case "far":

@@ -42,7 +42,7 @@ func (pr prober) dockerCheck(ctx context.Context, host string, p *local.Probe, l
 	code, err := pr.newDocker(host).run(ctx, p, out)
 	switch {
 	case err != nil:
-		return catalog.Critical, out.after(fmt.Sprintf("Docker check in %s: %v", p.Target, err))
+		return catalog.Critical, out.withHeader(fmt.Sprintf("Docker check in %s: %v", p.Target, err))
 	case code == 0:
 		return catalog.Passing, out.String()
 	case code == 1:
@@ -77,7 +77,7 @@ func (pr prober) newDocker(host string) *docker {
 // run runs the command to its end and writes its output to w. It returns the
 // exit code.
 func (d *docker) run(ctx context.Context, p *local.Probe, w io.Writer) (code int, err error) {
-	d.findVersion(ctx)
+	d.detectVersion(ctx)
 	var created struct{ ID string }
 	command := map[string]any{"Cmd": p.Args, "AttachStdout": true, "AttachStderr": true}
 	err = d.do(ctx, http.MethodPost, "/containers/"+url.PathEscape(p.Target)+"/exec", command, decodeTo(&created))
@@ -89,25 +89,25 @@ func (d *docker) run(ctx context.Context, p *local.Probe, w io.Writer) (code int
 	if err != nil {
 		return 0, err
 	}
-	var ended struct{ ExitCode *int }
-	if err := d.do(ctx, http.MethodGet, exec+"/json", nil, decodeTo(&ended)); err != nil {
+	var result struct{ ExitCode *int }
+	if err := d.do(ctx, http.MethodGet, exec+"/json", nil, decodeTo(&result)); err != nil {
 		return 0, err
 	}
-	if ended.ExitCode == nil {
+	if result.ExitCode == nil {
 		return 0, fmt.Errorf("the command has no exit code")
 	}
-	return *ended.ExitCode, nil
+	return *result.ExitCode, nil
 }
 
-// maxDockerAnswer is the size in bytes of the longest answer that is read,
+// maxDockerResponse is the size in bytes of the longest answer that is read,
 // apart from a command's output.
-const maxDockerAnswer = 1 << 20
+const maxDockerResponse = 1 << 20
 
-// findVersion asks for the newest version of the API that the daemon speaks.
+// detectVersion asks for the newest version of the API that the daemon speaks.
 // Daemons are going to drop paths without a version, and those of old versions.
 // If there is no answer, for example because a proxy lets only some paths
 // through, the paths have no version.
-func (d *docker) findVersion(ctx context.Context) {
+func (d *docker) detectVersion(ctx context.Context) {
 	_ = d.do(ctx, http.MethodGet, "/_ping", nil, func(r *http.Response) error {
 		if v := r.Header.Get("Api-Version"); v != "" {
 			d.version = "/v" + url.PathEscape(v)
@@ -133,15 +133,15 @@ func (d *docker) do(ctx context.Context, method, path string, body any, read fun
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode >= 300 {
-		why, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10)) // show what could be read, even if it is not all
-		return fmt.Errorf("%s: %s", resp.Status, text(bytes.TrimSpace(why)))
+		msg, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10)) // show what could be read, even if it is not all
+		return fmt.Errorf("%s: %s", resp.Status, validUTF8(bytes.TrimSpace(msg)))
 	}
 	return read(resp)
 }
 
 func decodeTo(v any) func(*http.Response) error {
 	return func(r *http.Response) error {
-		return json.NewDecoder(io.LimitReader(r.Body, maxDockerAnswer)).Decode(v)
+		return json.NewDecoder(io.LimitReader(r.Body, maxDockerResponse)).Decode(v)
 	}
 }
 

@@ -72,7 +72,7 @@ func fakeDocker(t *testing.T) string {
 	return "unix://" + socket
 }
 
-func TestADockerChecksExitCodeIsTheStatus(t *testing.T) {
+func TestDockerExitCodeDeterminesStatus(t *testing.T) {
 	host := fakeDocker(t)
 	for _, c := range []struct {
 		container      string
@@ -86,33 +86,33 @@ func TestADockerChecksExitCodeIsTheStatus(t *testing.T) {
 		{"web", []string{"exit", "null", "half"}, catalog.Critical, "Docker check in web: the command has no exit code\nhalf"},
 		{"db", []string{"exit", "0"}, catalog.Critical, `Docker check in db: 404 Not Found: {"message":"No such container: db"}`},
 	} {
-		status, output := system.dockerCheck(t.Context(), host, &local.Probe{Target: c.container, Args: c.args}, 200)
+		status, output := testProber.dockerCheck(t.Context(), host, &local.Probe{Target: c.container, Args: c.args}, 200)
 		if status != c.status || output != c.output {
 			t.Errorf("%s %q: got %s %q, want %s %q", c.container, c.args, status, output, c.status, c.output)
 		}
 	}
 }
 
-func TestADockerCheckThatHangsIsCritical(t *testing.T) {
+func TestHangingDockerCheckIsCritical(t *testing.T) {
 	host := fakeDocker(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	seen := &cancelOn{tail: tail{limit: 200}, cancel: cancel}
-	_, err := system.newDocker(host).run(ctx, &local.Probe{Target: "web", Args: []string{"hang", "0", "begun"}}, seen)
-	if err == nil || seen.String() != "begun" {
-		t.Errorf("got %v, %q", err, seen)
+	out := &cancelOnWrite{tail: tail{limit: 200}, cancel: cancel}
+	_, err := testProber.newDocker(host).run(ctx, &local.Probe{Target: "web", Args: []string{"hang", "0", "begun"}}, out)
+	if err == nil || out.String() != "begun" {
+		t.Errorf("got %v, %q", err, out)
 	}
-	if status, output := system.dockerCheck(t.Context(), "unix:///nowhere", &local.Probe{Target: "web"}, 200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
+	if status, output := testProber.dockerCheck(t.Context(), "unix:///nowhere", &local.Probe{Target: "web"}, 200); status != catalog.Critical || !strings.Contains(output, "/nowhere") {
 		t.Errorf("no Docker: got %s %q", status, output)
 	}
 }
 
-// cancelOn ends the context when something is written.
-type cancelOn struct {
+// cancelOnWrite ends the context when something is written.
+type cancelOnWrite struct {
 	tail
 	cancel context.CancelFunc
 }
 
-func (c *cancelOn) Write(b []byte) (int, error) {
+func (c *cancelOnWrite) Write(b []byte) (int, error) {
 	defer c.cancel()
 	return c.tail.Write(b)
 }

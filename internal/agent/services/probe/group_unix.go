@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// ownGroup puts the command into a process group of its own. When the command's
+// setProcessGroup puts the command into a process group of its own. When the command's
 // context ends, the whole group is killed.
-func ownGroup(cmd *exec.Cmd) {
+func setProcessGroup(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 }

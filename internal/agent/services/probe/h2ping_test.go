@@ -13,45 +13,45 @@ import (
 	"praetor/internal/local"
 )
 
-func TestAnHTTP2ServerEchoesThePing(t *testing.T) {
-	plain := httptest.NewUnstartedServer(http.NotFoundHandler())
-	plain.Config.Protocols = new(http.Protocols)
-	plain.Config.Protocols.SetUnencryptedHTTP2(true)
-	plain.Start()
-	defer plain.Close()
-	secret := httptest.NewUnstartedServer(http.NotFoundHandler())
-	secret.EnableHTTP2 = true
-	secret.Config.ErrorLog = log.New(io.Discard, "", 0)
-	secret.StartTLS()
-	defer secret.Close()
-	old := httptest.NewServer(http.NotFoundHandler())
-	defer old.Close()
-	oldSecret := httptest.NewTLSServer(http.NotFoundHandler())
-	defer oldSecret.Close()
+func TestH2PingCheck(t *testing.T) {
+	h2Cleartext := httptest.NewUnstartedServer(http.NotFoundHandler())
+	h2Cleartext.Config.Protocols = new(http.Protocols)
+	h2Cleartext.Config.Protocols.SetUnencryptedHTTP2(true)
+	h2Cleartext.Start()
+	defer h2Cleartext.Close()
+	h2TLS := httptest.NewUnstartedServer(http.NotFoundHandler())
+	h2TLS.EnableHTTP2 = true
+	h2TLS.Config.ErrorLog = log.New(io.Discard, "", 0)
+	h2TLS.StartTLS()
+	defer h2TLS.Close()
+	http1 := httptest.NewServer(http.NotFoundHandler())
+	defer http1.Close()
+	http1TLS := httptest.NewTLSServer(http.NotFoundHandler())
+	defer http1TLS.Close()
 
 	insecure := local.TLS{Use: true, SkipVerify: true}
 	for _, c := range []struct {
-		what, url string
+		name, url string
 		tls       local.TLS
 		status    string
 		output    string
 	}{
-		{"cleartext", plain.URL, local.TLS{}, catalog.Passing, ": success"},
-		{"TLS", secret.URL, insecure, catalog.Passing, ": success"},
-		{"an unknown certificate", secret.URL, local.TLS{Use: true}, catalog.Critical, "certificate"},
-		{"TLS to a server without", plain.URL, insecure, catalog.Critical, "EOF|reset"},
-		{"cleartext to HTTP/1", old.URL, local.TLS{}, catalog.Critical, "no HTTP/2"},
-		{"TLS to HTTP/1", oldSecret.URL, insecure, catalog.Critical, "no application protocol|no HTTP/2"},
+		{"cleartext", h2Cleartext.URL, local.TLS{}, catalog.Passing, ": success"},
+		{"TLS", h2TLS.URL, insecure, catalog.Passing, ": success"},
+		{"an unknown certificate", h2TLS.URL, local.TLS{Use: true}, catalog.Critical, "certificate"},
+		{"TLS to a server without", h2Cleartext.URL, insecure, catalog.Critical, "EOF|reset"},
+		{"cleartext to HTTP/1", http1.URL, local.TLS{}, catalog.Critical, "no HTTP/2"},
+		{"TLS to HTTP/1", http1TLS.URL, insecure, catalog.Critical, "no application protocol|no HTTP/2"},
 		{"nobody", "http://127.0.0.1:1", local.TLS{}, catalog.Critical, "refused"},
 	} {
 		_, addr, _ := strings.Cut(c.url, "://")
-		status, output := system.h2pingCheck(t.Context(), &local.Probe{Target: addr, TLS: c.tls})
-		told := false
+		status, output := testProber.h2pingCheck(t.Context(), &local.Probe{Target: addr, TLS: c.tls})
+		matched := false
 		for _, part := range strings.Split(c.output, "|") {
-			told = told || strings.Contains(output, part)
+			matched = matched || strings.Contains(output, part)
 		}
-		if status != c.status || !told {
-			t.Errorf("%s: got %s %q, want %s %q", c.what, status, output, c.status, c.output)
+		if status != c.status || !matched {
+			t.Errorf("%s: got %s %q, want %s %q", c.name, status, output, c.status, c.output)
 		}
 	}
 }
@@ -59,7 +59,7 @@ func TestAnHTTP2ServerEchoesThePing(t *testing.T) {
 // frames returns a stream of frames that a server sends.
 func frames(parts ...[]byte) io.Reader { return bytes.NewReader(bytes.Join(parts, nil)) }
 
-func TestOnlyTheEchoEndsTheWait(t *testing.T) {
+func TestAwaitEchoAcceptsOnlyMatchingAck(t *testing.T) {
 	settings := appendFrame(nil, h2Settings, "")
 	ping := appendFrame(nil, h2Ping, pingData) // the server's own: no ACK
 	echo := bytes.Clone(ping)
@@ -68,7 +68,7 @@ func TestOnlyTheEchoEndsTheWait(t *testing.T) {
 	if err := awaitEcho(frames(settings, ping, other, echo)); err != nil {
 		t.Errorf("an echo behind other frames: %v", err)
 	}
-	for what, r := range map[string]io.Reader{
+	for name, r := range map[string]io.Reader{
 		"the end":     frames(settings, ping, other),
 		"good-bye":    frames(settings, appendFrame(nil, h2GoAway, "12345678"), echo),
 		"a long one":  frames([]byte{1, 0, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 1<<16), echo),
@@ -77,7 +77,7 @@ func TestOnlyTheEchoEndsTheWait(t *testing.T) {
 		"half a head": frames(echo[:5]),
 	} {
 		if err := awaitEcho(r); err == nil {
-			t.Errorf("%s: no error", what)
+			t.Errorf("%s: no error", name)
 		}
 	}
 }

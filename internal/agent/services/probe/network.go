@@ -50,16 +50,16 @@ func (pr prober) httpCheck(ctx context.Context, p *local.Probe, limit int) (stat
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		if failed, ok := err.(*url.Error); ok {
-			failed.URL = redact.URL(failed.URL) // the target, or that of a redirect
+		if urlErr, ok := err.(*url.Error); ok {
+			urlErr.URL = redact.URL(urlErr.URL) // the target, or that of a redirect
 		}
-		return catalog.Critical, cut(err.Error(), limit)
+		return catalog.Critical, truncate(err.Error(), limit)
 	}
 	defer resp.Body.Close()
 	line := fmt.Sprintf("HTTP %s %s: %s Output: ", method, redact.URL(p.Target), resp.Status)
 	// If reading fails, show what could be read.
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, int64(max(0, limit-len(line)))))
-	output = cut(line+text(body), limit)
+	output = truncate(line+validUTF8(body), limit)
 	switch {
 	case resp.StatusCode >= 200 && resp.StatusCode < 300:
 		return catalog.Passing, output
@@ -130,15 +130,15 @@ func (pr prober) udpCheck(ctx context.Context, p *local.Probe) (status, output s
 	return catalog.Passing, fmt.Sprintf("UDP connect %s: Success", p.Target)
 }
 
-// text returns the output of a program as valid UTF-8, which JSON and terminals
+// validUTF8 returns the output of a program as valid UTF-8, which JSON and terminals
 // need.
-func text(b []byte) string { return strings.ToValidUTF8(string(b), "") }
+func validUTF8(b []byte) string { return strings.ToValidUTF8(string(b), "") }
 
-// cut returns at most the first n bytes of s. It does not cut a character in
+// truncate returns at most the first n bytes of s. It does not cut a character in
 // two.
-func cut(s string, n int) string {
+func truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}
-	return text([]byte(s[:n]))
+	return validUTF8([]byte(s[:n]))
 }

@@ -19,9 +19,9 @@ import (
 	"praetor/internal/local"
 )
 
-var system = prober{net: network.System}
+var testProber = prober{net: network.System}
 
-func TestTheHTTPStatusIsTheStatus(t *testing.T) {
+func TestHTTPResponseCodeDeterminesStatus(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		code := 0
 		fmt.Sscanf(r.URL.Path, "/%d", &code)
@@ -37,7 +37,7 @@ func TestTheHTTPStatusIsTheStatus(t *testing.T) {
 		302: catalog.Passing, // followed to /200
 	} {
 		p := &local.Probe{Target: fmt.Sprint(srv.URL, "/", code)}
-		status, output := system.httpCheck(t.Context(), p, 1000)
+		status, output := testProber.httpCheck(t.Context(), p, 1000)
 		if status != want {
 			t.Errorf("%d: got %s %q, want %s", code, status, output, want)
 		}
@@ -47,12 +47,12 @@ func TestTheHTTPStatusIsTheStatus(t *testing.T) {
 		}
 	}
 	p := &local.Probe{Target: srv.URL + "/302", Request: local.Request{NoRedirect: true}}
-	if status, output := system.httpCheck(t.Context(), p, 1000); status != catalog.Critical || !strings.Contains(output, "302 Found") {
+	if status, output := testProber.httpCheck(t.Context(), p, 1000); status != catalog.Critical || !strings.Contains(output, "302 Found") {
 		t.Errorf("a redirect that is not followed: got %s %q", status, output)
 	}
 }
 
-func TestTheHTTPRequestFollowsTheDefinition(t *testing.T) {
+func TestHTTPRequestMatchesDefinition(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		fmt.Fprintln(w, r.Method, r.Host, r.Header["X-Two"], r.UserAgent(), string(body))
@@ -61,13 +61,13 @@ func TestTheHTTPRequestFollowsTheDefinition(t *testing.T) {
 	p := &local.Probe{Target: srv.URL, Request: local.Request{
 		Method: "PUT", Body: "hello", Header: map[string][]string{"x-two": {"1", "2"}, "Host": {"web.example"}},
 	}}
-	_, output := system.httpCheck(t.Context(), p, 1000)
+	_, output := testProber.httpCheck(t.Context(), p, 1000)
 	if want := "PUT web.example [1 2] Consul Health Check hello\n"; !strings.HasSuffix(output, "Output: "+want) {
 		t.Errorf("got %q, want %q", output, want)
 	}
 }
 
-func TestAnEndlessHTTPBodyIsNotReadToItsEnd(t *testing.T) {
+func TestEndlessHTTPBodyIsTruncated(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for r.Context().Err() == nil {
 			if _, err := io.WriteString(w, strings.Repeat("x", 1<<16)); err != nil {
@@ -76,36 +76,36 @@ func TestAnEndlessHTTPBodyIsNotReadToItsEnd(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
-	status, output := system.httpCheck(t.Context(), &local.Probe{Target: srv.URL}, 200)
+	status, output := testProber.httpCheck(t.Context(), &local.Probe{Target: srv.URL}, 200)
 	if status != catalog.Passing || len(output) != 200 {
 		t.Errorf("got %s, %d bytes", status, len(output))
 	}
 }
 
-func TestAnHTTPServerThatDoesNotAnswerIsCritical(t *testing.T) {
+func TestUnresponsiveHTTPServerIsCritical(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		cancel()
 		<-r.Context().Done()
 	}))
 	defer srv.Close()
-	status, output := system.httpCheck(ctx, &local.Probe{Target: srv.URL}, 200)
+	status, output := testProber.httpCheck(ctx, &local.Probe{Target: srv.URL}, 200)
 	if status != catalog.Critical || !strings.Contains(output, "context canceled") {
 		t.Errorf("got %s %q", status, output)
 	}
 }
 
-func TestHTTPSVerifiesTheCertificateUnlessSwitchedOff(t *testing.T) {
+func TestHTTPSVerifiesCertificateUnlessSkipped(t *testing.T) {
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
 	srv.StartTLS()
 	defer srv.Close()
 	p := &local.Probe{Target: srv.URL}
-	if status, output := system.httpCheck(t.Context(), p, 200); status != catalog.Critical || !strings.Contains(output, "certificate") {
+	if status, output := testProber.httpCheck(t.Context(), p, 200); status != catalog.Critical || !strings.Contains(output, "certificate") {
 		t.Errorf("unknown certificate: got %s %q", status, output)
 	}
 	p.TLS.SkipVerify = true
-	if status, output := system.httpCheck(t.Context(), p, 200); status != catalog.Passing {
+	if status, output := testProber.httpCheck(t.Context(), p, 200); status != catalog.Passing {
 		t.Errorf("verification skipped: got %s %q", status, output)
 	}
 }
@@ -116,58 +116,58 @@ func TestTCPConnects(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := &local.Probe{Target: l.Addr().String()}
-	if status, output := system.tcpCheck(t.Context(), p); status != catalog.Passing || output != "TCP connect "+p.Target+": Success" {
+	if status, output := testProber.tcpCheck(t.Context(), p); status != catalog.Passing || output != "TCP connect "+p.Target+": Success" {
 		t.Errorf("got %s %q", status, output)
 	}
 	l.Close()
-	if status, output := system.tcpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
+	if status, output := testProber.tcpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
 		t.Errorf("after close: got %s %q", status, output)
 	}
 }
 
-func TestUDPPassesIfItAnswers(t *testing.T) {
+func TestUDPPassesOnResponse(t *testing.T) {
 	l, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := &local.Probe{Target: l.LocalAddr().String()}
-	asked := make(chan net.Addr)
+	received := make(chan net.Addr)
 	go func() {
 		for {
 			_, from, err := l.ReadFrom(make([]byte, 10))
 			if err != nil {
 				return
 			}
-			asked <- from
+			received <- from
 		}
 	}()
-	go func() { l.WriteTo(nil, <-asked) }() // an empty answer is one
-	if status, output := system.udpCheck(t.Context(), p); status != catalog.Passing || output != "UDP connect "+p.Target+": Success" {
+	go func() { l.WriteTo(nil, <-received) }() // an empty answer is one
+	if status, output := testProber.udpCheck(t.Context(), p); status != catalog.Passing || output != "UDP connect "+p.Target+": Success" {
 		t.Errorf("got %s %q", status, output)
 	}
-	ctx, timeout := context.WithCancel(t.Context())
-	go func() { <-asked; timeout() }()
-	if status, output := system.udpCheck(ctx, p); status != catalog.Critical || output != "UDP connect "+p.Target+": no answer in time" {
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() { <-received; cancel() }()
+	if status, output := testProber.udpCheck(ctx, p); status != catalog.Critical || output != "UDP connect "+p.Target+": no answer in time" {
 		t.Errorf("silence: got %s %q", status, output)
 	}
 	l.Close()
-	if status, output := system.udpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
+	if status, output := testProber.udpCheck(t.Context(), p); status != catalog.Critical || !strings.Contains(output, "refused") {
 		t.Errorf("after close: got %s %q", status, output)
 	}
 }
 
 // A process reads the proxy from its environment only once, so the test needs a
 // process of its own.
-func TestHTTPUsesTheProxyOfTheEnvironment(t *testing.T) {
-	const inner = "PRAETOR_TEST_PROXIED" // the address that is checked
-	if target := os.Getenv(inner); target != "" {
-		if status, output := system.httpCheck(t.Context(), &local.Probe{Target: target}, 200); status != catalog.Passing {
+func TestHTTPUsesProxyFromEnvironment(t *testing.T) {
+	const targetEnv = "PRAETOR_TEST_PROXIED" // the address that is checked
+	if target := os.Getenv(targetEnv); target != "" {
+		if status, output := testProber.httpCheck(t.Context(), &local.Probe{Target: target}, 200); status != catalog.Passing {
 			t.Errorf("%s: got %s %q", target, status, output)
 		}
 		return
 	}
-	asked := make(chan string, 1)
-	proxy := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { asked <- r.URL.String() }))
+	proxied := make(chan string, 1)
+	proxy := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { proxied <- r.URL.String() }))
 	defer proxy.Close()
 	direct := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer direct.Close()
@@ -176,14 +176,14 @@ func TestHTTPUsesTheProxyOfTheEnvironment(t *testing.T) {
 		direct.URL:                "",
 	} {
 		cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
-		cmd.Env = append(os.Environ(), inner+"="+target, "HTTP_PROXY="+proxy.URL, "NO_PROXY=")
+		cmd.Env = append(os.Environ(), targetEnv+"="+target, "HTTP_PROXY="+proxy.URL, "NO_PROXY=")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
 			continue
 		}
 		got := ""
 		select {
-		case got = <-asked:
+		case got = <-proxied:
 		default:
 		}
 		if got != want {
@@ -192,8 +192,8 @@ func TestHTTPUsesTheProxyOfTheEnvironment(t *testing.T) {
 	}
 }
 
-// health is a minimal gRPC health service.
-func health(w http.ResponseWriter, r *http.Request) {
+// serveHealth is a minimal gRPC health service.
+func serveHealth(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	if r.ProtoMajor != 2 || r.URL.Path != "/grpc.health.v1.Health/Check" || r.Header.Get("Content-Type") != "application/grpc" {
 		http.NotFound(w, r)
@@ -219,8 +219,8 @@ func health(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Grpc-Status", "0")
 }
 
-func TestGRPCAsksTheHealthService(t *testing.T) {
-	srv := httptest.NewUnstartedServer(http.HandlerFunc(health))
+func TestGRPCQueriesHealthService(t *testing.T) {
+	srv := httptest.NewUnstartedServer(http.HandlerFunc(serveHealth))
 	srv.Config.Protocols = new(http.Protocols)
 	srv.Config.Protocols.SetUnencryptedHTTP2(true)
 	srv.Start()
@@ -233,7 +233,7 @@ func TestGRPCAsksTheHealthService(t *testing.T) {
 		{"/unknown", catalog.Critical, "/unknown: the service is not serving (state 0)"},
 		{"/other", catalog.Critical, "/other: gRPC status \"5\": unknown service"},
 	} {
-		status, output := system.grpcCheck(t.Context(), &local.Probe{Target: addr + c.service})
+		status, output := testProber.grpcCheck(t.Context(), &local.Probe{Target: addr + c.service})
 		if want := "gRPC check " + addr + c.output; status != c.status || output != want {
 			t.Errorf("%q: got %s %q, want %s %q", c.service, status, output, c.status, want)
 		}
@@ -241,10 +241,10 @@ func TestGRPCAsksTheHealthService(t *testing.T) {
 }
 
 // If each run left a connection open, the agent could soon open no more.
-func TestGRPCLeavesNoConnectionBehind(t *testing.T) {
-	asked, closed := make(chan struct{}), make(chan struct{}, 1)
+func TestGRPCDoesNotLeakConnections(t *testing.T) {
+	received, closed := make(chan struct{}), make(chan struct{}, 1)
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		asked <- struct{}{}
+		received <- struct{}{}
 		<-r.Context().Done()
 	}))
 	srv.Config.Protocols = new(http.Protocols)
@@ -257,22 +257,22 @@ func TestGRPCLeavesNoConnectionBehind(t *testing.T) {
 	srv.Start()
 	defer srv.Close()
 	for range 20 { // a stream that has just been given up keeps its connection busy in some runs
-		ctx, giveUp := context.WithCancel(t.Context())
-		go func() { <-asked; giveUp() }()
-		if status, output := system.grpcCheck(ctx, &local.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() { <-received; cancel() }()
+		if status, output := testProber.grpcCheck(ctx, &local.Probe{Target: srv.Listener.Addr().String()}); status != catalog.Critical {
 			t.Fatalf("a server that hangs: %s %s", status, output)
 		}
 		<-closed
 	}
 }
 
-func TestGRPCToAServerWithoutGRPCIsCritical(t *testing.T) {
+func TestGRPCToNonGRPCServerIsCritical(t *testing.T) {
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
-	if status, _ := system.grpcCheck(t.Context(), &local.Probe{Target: plain.Listener.Addr().String()}); status != catalog.Critical {
+	if status, _ := testProber.grpcCheck(t.Context(), &local.Probe{Target: plain.Listener.Addr().String()}); status != catalog.Critical {
 		t.Errorf("HTTP/1 server: got %s", status)
 	}
-	if status, _ := system.grpcCheck(t.Context(), &local.Probe{Target: "127.0.0.1:1", TLS: local.TLS{Use: true}}); status != catalog.Critical {
+	if status, _ := testProber.grpcCheck(t.Context(), &local.Probe{Target: "127.0.0.1:1", TLS: local.TLS{Use: true}}); status != catalog.Critical {
 		t.Errorf("no server: got %s", status)
 	}
 }
@@ -288,12 +288,12 @@ func FuzzHealthResponse(f *testing.F) {
 	})
 }
 
-func TestATCPCheckWithTLSVerifiesTheServer(t *testing.T) {
+func TestTCPCheckWithTLSVerifiesServer(t *testing.T) {
 	srv := httptest.NewTLSServer(http.NotFoundHandler())
 	defer srv.Close()
 	for skip, want := range map[bool]string{true: "passing", false: "critical"} {
 		p := local.Probe{Target: srv.Listener.Addr().String(), TLS: local.TLS{Use: true, SkipVerify: skip}}
-		if status, output := system.tcpCheck(t.Context(), &p); status != want {
+		if status, output := testProber.tcpCheck(t.Context(), &p); status != want {
 			t.Errorf("tls_skip_verify = %v: %s, %s", skip, status, output)
 		}
 	}

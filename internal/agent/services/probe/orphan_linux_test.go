@@ -10,21 +10,21 @@ import (
 	"time"
 )
 
-// adopt makes this process the parent of all orphans below it, as process 1 is.
-func adopt(t *testing.T, yes uintptr) {
+// setSubreaper makes this process the parent of all orphans below it, as process 1 is.
+func setSubreaper(t *testing.T, enable uintptr) {
 	const setChildSubreaper = 36 // PR_SET_CHILD_SUBREAPER
-	if _, _, err := syscall.Syscall(syscall.SYS_PRCTL, setChildSubreaper, yes, 0); err != 0 {
+	if _, _, err := syscall.Syscall(syscall.SYS_PRCTL, setChildSubreaper, enable, 0); err != 0 {
 		t.Fatal("prctl: ", err)
 	}
 }
 
 // If each run left a zombie, the container would run out of process numbers.
-func TestProcess1LeavesNoZombies(t *testing.T) {
-	adopt(t, 1)
-	defer adopt(t, 0)
+func TestPID1LeavesNoZombies(t *testing.T) {
+	setSubreaper(t, 1)
+	defer setSubreaper(t, 0)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	out := &cancelOn{tail: tail{limit: 100}, cancel: func() {}}
+	out := &cancelOnWrite{tail: tail{limit: 100}, cancel: func() {}}
 	for _, c := range []struct {
 		command string
 		cancel  func()
@@ -47,10 +47,10 @@ func waitUntilGone(t *testing.T, pid int) {
 	t.Helper()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for end := time.After(2 * time.Minute); syscall.Kill(pid, 0) != syscall.ESRCH; {
+	for deadline := time.After(2 * time.Minute); syscall.Kill(pid, 0) != syscall.ESRCH; {
 		select {
 		case <-tick.C:
-		case <-end:
+		case <-deadline:
 			t.Fatalf("process %d is still there", pid)
 		}
 	}

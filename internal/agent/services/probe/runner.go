@@ -19,8 +19,8 @@ import (
 const Disabled = "script checks are disabled on this agent: start it with -enable-local-script-checks (definitions from files) or -enable-script-checks (also over HTTP)"
 
 const (
-	firstWithin = time.Second // a check's first run begins at a random moment within this time
-	maxScripts  = 128         // scripts that run at the same time; others wait
+	maxInitialDelay = time.Second // a check's first run begins at a random moment within this time
+	maxScripts      = 128         // scripts that run at the same time; others wait
 )
 
 // Options are the settings of a Runner.
@@ -95,7 +95,7 @@ func disabledStatus(def local.Check) string {
 }
 
 func (r *Runner) allowed(def local.Check) bool {
-	return !def.Probe.Kind.Runs() || r.opt.Scripts || r.opt.LocalScripts && def.Source == local.FromFile
+	return !def.Probe.Kind.RunsCommand() || r.opt.Scripts || r.opt.LocalScripts && def.Source == local.FromFile
 }
 
 // Stop ends the check with this ID, if it runs, and all processes that its
@@ -124,7 +124,7 @@ func (r *Runner) Close() {
 
 // loop runs one check until the context ends.
 func (r *Runner) loop(ctx context.Context, def local.Check) {
-	timer := time.NewTimer(r.opt.Rand.Duration(min(def.Probe.Interval, firstWithin)))
+	timer := time.NewTimer(r.opt.Rand.Duration(min(def.Probe.Interval, maxInitialDelay)))
 	defer timer.Stop()
 	for {
 		select {
@@ -132,19 +132,19 @@ func (r *Runner) loop(ctx context.Context, def local.Check) {
 			return
 		case <-timer.C:
 		}
-		began := time.Now()
+		start := time.Now()
 		if !r.run(ctx, def) {
 			return
 		}
-		timer.Reset(max(0, def.Probe.Interval-time.Since(began)))
+		timer.Reset(max(0, def.Probe.Interval-time.Since(start)))
 	}
 }
 
-// overdue is how long a run may take to end after its timeout. A script and the
+// overdueAfter is how long a run may take to end after its timeout. A script and the
 // processes that it has started are killed. A process cannot be killed while it
 // waits for a disk or a network file system that does not answer, and such a
 // run may never end.
-const overdue = 3 * killGrace
+const overdueAfter = 3 * killGrace
 
 // run runs the check once and reports the result. If the run is overdue, it
 // reports a timeout and then waits for the end of the run, so that no second
@@ -158,19 +158,19 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 		}
 	}
 	var status, output string
-	ended := make(chan struct{})
-	limited, cancel := context.WithTimeout(ctx, def.Probe.Timeout)
+	done := make(chan struct{})
+	runCtx, cancel := context.WithTimeout(ctx, def.Probe.Timeout)
 	go func() {
-		defer close(ended)
+		defer close(done)
 		defer cancel()
 		if def.Probe.Kind == local.KindNodeAlias {
-			status, output = r.nodeAlias(limited, def)
+			status, output = r.nodeAlias(runCtx, def)
 			return
 		}
-		status, output = r.probe(limited, def)
-		output = redacted(output, def)
+		status, output = r.probe(runCtx, def)
+		output = redactOutput(output, def)
 	}()
-	inTime := endsInTime(limited, ended)
+	inTime := finishesInTime(runCtx, done)
 	if def.Probe.Kind == local.KindScript {
 		<-r.scripts
 	}
@@ -183,16 +183,16 @@ func (r *Runner) run(ctx context.Context, def local.Check) bool {
 	}
 	r.opt.Report(def.ID, catalog.Critical, fmt.Sprintf("Timed out (%v) running check, and it cannot be ended: it may wait for a disk or a network file system", def.Probe.Timeout))
 	select {
-	case <-ended:
+	case <-done:
 		return true
 	case <-ctx.Done():
 		return false
 	}
 }
 
-// redacted returns the output of a check without the secrets of its definition.
+// redactOutput returns the output of a check without the secrets of its definition.
 // Everybody who may read the catalog sees the output.
-func redacted(output string, def local.Check) string {
+func redactOutput(output string, def local.Check) string {
 	var secrets redact.Secrets
 	p := &def.Probe
 	secrets.AddURL(p.Target)
@@ -206,18 +206,18 @@ func redacted(output string, def local.Check) string {
 	return secrets.Hide(output)
 }
 
-// endsInTime waits until the run has ended, and reports true, or until it is
+// finishesInTime waits until the run has ended, and reports true, or until it is
 // overdue.
-func endsInTime(ctx context.Context, ended <-chan struct{}) bool {
+func finishesInTime(ctx context.Context, done <-chan struct{}) bool {
 	select {
-	case <-ended:
+	case <-done:
 		return true
 	case <-ctx.Done():
 	}
 	select {
-	case <-ended:
+	case <-done:
 		return true
-	case <-time.After(overdue):
+	case <-time.After(overdueAfter):
 		return false
 	}
 }
@@ -233,7 +233,7 @@ func (pr prober) probe(ctx context.Context, def local.Check) (status, output str
 	p, limit := &def.Probe, def.Policy.OutputMax
 	switch p.Kind {
 	case local.KindScript:
-		return script(ctx, p, limit)
+		return runScript(ctx, p, limit)
 	case local.KindDocker:
 		return pr.dockerCheck(ctx, dockerHost(), p, limit)
 	case local.KindHTTP:

@@ -16,7 +16,7 @@ import (
 
 // recorder records the reports of a Runner with their times.
 type recorder struct {
-	began time.Time
+	start time.Time
 	mu    sync.Mutex
 	times []time.Duration
 	last  string
@@ -25,7 +25,7 @@ type recorder struct {
 func (r *recorder) report(id, status, output string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.times = append(r.times, time.Since(r.began))
+	r.times = append(r.times, time.Since(r.start))
 	r.last = id + " " + status + " " + output
 }
 
@@ -36,12 +36,12 @@ func (r *recorder) count() int {
 }
 
 // newTestRunner returns a Runner whose checks take the given time and pass.
-func newTestRunner(took time.Duration) (*Runner, *recorder) {
-	rec := &recorder{began: time.Now()}
+func newTestRunner(runTime time.Duration) (*Runner, *recorder) {
+	rec := &recorder{start: time.Now()}
 	r := New(Options{Scripts: true, Report: rec.report})
 	r.probe = func(ctx context.Context, def local.Check) (string, string) {
 		select {
-		case <-time.After(took):
+		case <-time.After(runTime):
 			return catalog.Passing, "ok"
 		case <-ctx.Done():
 			return catalog.Critical, "cut short"
@@ -50,14 +50,14 @@ func newTestRunner(took time.Duration) (*Runner, *recorder) {
 	return r, rec
 }
 
-func every(id string, interval time.Duration) local.Check {
+func periodicCheck(id string, interval time.Duration) local.Check {
 	return local.Check{ID: id, Probe: local.Probe{Kind: local.KindTCP, Interval: interval, Timeout: time.Minute}}
 }
 
-func TestFirstRunIsWithinASecondAndThenEveryInterval(t *testing.T) {
+func TestCheckStartsWithinOneSecondAndRepeatsAtInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(2 * time.Second)
-		r.Start(every("c", 10*time.Second))
+		r.Start(periodicCheck("c", 10*time.Second))
 		time.Sleep(61 * time.Second) // virtual time
 		r.Close()
 		if len(rec.times) != 6 {
@@ -74,11 +74,11 @@ func TestFirstRunIsWithinASecondAndThenEveryInterval(t *testing.T) {
 	})
 }
 
-func TestFirstRunsAreSpread(t *testing.T) {
+func TestFirstRunsAreStaggered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
 		for i := range 50 {
-			r.Start(every(fmt.Sprint(i), time.Hour))
+			r.Start(periodicCheck(fmt.Sprint(i), time.Hour))
 		}
 		time.Sleep(time.Minute)
 		r.Close()
@@ -92,7 +92,7 @@ func TestFirstRunsAreSpread(t *testing.T) {
 	})
 }
 
-func TestRunsOfACheckNeverOverlap(t *testing.T) {
+func TestRunsNeverOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
 		running := 0
@@ -104,7 +104,7 @@ func TestRunsOfACheckNeverOverlap(t *testing.T) {
 			running--
 			return catalog.Passing, ""
 		}
-		r.Start(every("slow", 10*time.Second))
+		r.Start(periodicCheck("slow", 10*time.Second))
 		time.Sleep(101 * time.Second)
 		r.Stop("slow")
 		r.Close()
@@ -116,17 +116,17 @@ func TestRunsOfACheckNeverOverlap(t *testing.T) {
 }
 
 // A script may wait for a network file system whose server is down.
-func TestARunThatCannotBeEndedIsCritical(t *testing.T) {
+func TestUnkillableRunIsCritical(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
-		answers := make(chan struct{})
+		unblock := make(chan struct{})
 		var runs atomic.Int64
 		r.probe = func(context.Context, local.Check) (string, string) {
 			runs.Add(1)
-			<-answers
+			<-unblock
 			return catalog.Passing, "ok"
 		}
-		def := every("nfs", 10*time.Second)
+		def := periodicCheck("nfs", 10*time.Second)
 		def.Probe.Kind = local.KindScript
 		for i := range maxScripts { // they do not keep other scripts from running
 			r.Start(def)
@@ -144,14 +144,14 @@ func TestARunThatCannotBeEndedIsCritical(t *testing.T) {
 		if d := time.Since(before); d != 0 {
 			t.Errorf("Close took %v", d)
 		}
-		close(answers)
+		close(unblock)
 	})
 }
 
-func TestStopEndsTheRunUnderWayAndReportsNothing(t *testing.T) {
+func TestStopCancelsCurrentRunWithoutReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(30 * time.Second)
-		r.Start(every("c", 10*time.Second))
+		r.Start(periodicCheck("c", 10*time.Second))
 		time.Sleep(5 * time.Second)
 		r.Stop("c")
 		r.Stop("c")
@@ -165,11 +165,11 @@ func TestStopEndsTheRunUnderWayAndReportsNothing(t *testing.T) {
 	})
 }
 
-func TestStartReplacesTheRunOfTheSameID(t *testing.T) {
+func TestStartReplacesCheckWithSameID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
-		r.Start(every("c", 10*time.Second))
-		r.Start(every("c", time.Hour))
+		r.Start(periodicCheck("c", 10*time.Second))
+		r.Start(periodicCheck("c", time.Hour))
 		time.Sleep(10 * time.Minute)
 		r.Close()
 		if rec.count() != 1 {
@@ -178,10 +178,10 @@ func TestStartReplacesTheRunOfTheSameID(t *testing.T) {
 	})
 }
 
-func TestARunEndsAtItsTimeout(t *testing.T) {
+func TestRunStopsAtTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(time.Hour)
-		def := every("c", time.Hour)
+		def := periodicCheck("c", time.Hour)
 		def.Probe.Timeout = 5 * time.Second
 		r.Start(def)
 		time.Sleep(10 * time.Second)
@@ -192,11 +192,11 @@ func TestARunEndsAtItsTimeout(t *testing.T) {
 	})
 }
 
-func TestTheNumberOfRunningScriptsIsLimited(t *testing.T) {
+func TestConcurrentScriptsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(10 * time.Second)
 		for i := range maxScripts + 5 {
-			def := every(fmt.Sprint(i), time.Hour)
+			def := periodicCheck(fmt.Sprint(i), time.Hour)
 			def.Probe.Kind = local.KindScript
 			r.Start(def)
 		}
@@ -217,8 +217,8 @@ func TestScriptsRunOnlyIfAllowed(t *testing.T) {
 	file := local.Check{ID: "c", Source: local.FromFile, Probe: local.Probe{Kind: local.KindScript, Interval: time.Hour, Timeout: time.Minute}}
 	api := file
 	api.Source = local.FromAPI
-	boxed := file
-	boxed.Probe.Kind = local.KindDocker
+	dockerDef := file
+	dockerDef.Probe.Kind = local.KindDocker
 	for _, c := range []struct {
 		opt  Options
 		def  local.Check
@@ -226,8 +226,8 @@ func TestScriptsRunOnlyIfAllowed(t *testing.T) {
 	}{
 		{Options{}, file, false},
 		{Options{}, api, false},
-		{Options{}, boxed, false},
-		{Options{LocalScripts: true}, boxed, true},
+		{Options{}, dockerDef, false},
+		{Options{LocalScripts: true}, dockerDef, true},
 		{Options{LocalScripts: true}, file, true},
 		{Options{LocalScripts: true}, api, false},
 		{Options{Scripts: true}, file, true},
@@ -250,7 +250,7 @@ func TestScriptsRunOnlyIfAllowed(t *testing.T) {
 	}
 }
 
-func TestAServiceWithADisabledScriptIsCritical(t *testing.T) {
+func TestDisabledServiceScriptIsCritical(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
 		r.opt.Scripts, r.opt.LocalScripts = false, false
@@ -267,7 +267,7 @@ func TestNothingStartsAfterClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, rec := newTestRunner(0)
 		r.Close()
-		r.Start(every("c", time.Second))
+		r.Start(periodicCheck("c", time.Second))
 		r.Stop("c")
 		time.Sleep(time.Minute)
 		if rec.count() != 0 {

@@ -19,10 +19,10 @@ import (
 // it has ended.
 const killGrace = time.Second
 
-// script runs a command. Its exit code is the status, and the end of its output
+// runScript runs a command. Its exit code is the status, and the end of its output
 // is the output of the check. Processes that it has started in the background
 // end together with it. Otherwise each run could leave one more behind.
-func script(ctx context.Context, p *local.Probe, limit int) (status, output string) {
+func runScript(ctx context.Context, p *local.Probe, limit int) (status, output string) {
 	out := &tail{limit: limit}
 	cmd := exec.CommandContext(ctx, p.Args[0], p.Args[1:]...)
 	err := runGroup(cmd, out)
@@ -30,7 +30,7 @@ func script(ctx context.Context, p *local.Probe, limit int) (status, output stri
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return catalog.Critical, out.after(fmt.Sprintf("Timed out (%v) running check", p.Timeout))
+		return catalog.Critical, out.withHeader(fmt.Sprintf("Timed out (%v) running check", p.Timeout))
 	case err == nil:
 		return catalog.Passing, out.String()
 	case errors.As(err, &exit) && exit.ExitCode() == 1:
@@ -38,7 +38,7 @@ func script(ctx context.Context, p *local.Probe, limit int) (status, output stri
 	case errors.As(err, &exit) && exit.ExitCode() > 1:
 		return catalog.Critical, out.String()
 	}
-	return catalog.Critical, out.after(err.Error()) // killed by a signal, or never started
+	return catalog.Critical, out.withHeader(err.Error()) // killed by a signal, or never started
 }
 
 // runGroup runs the command in a process group of its own and writes both its
@@ -47,28 +47,28 @@ func script(ctx context.Context, p *local.Probe, limit int) (status, output stri
 // wait for every process that holds the pipe, and the group can be killed only
 // after Wait.
 func runGroup(cmd *exec.Cmd, w io.Writer) error {
-	ours, theirs, err := os.Pipe()
+	readEnd, writeEnd, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	defer ours.Close()
-	cmd.Stdout, cmd.Stderr = theirs, theirs
+	defer readEnd.Close()
+	cmd.Stdout, cmd.Stderr = writeEnd, writeEnd
 	cmd.WaitDelay = killGrace
-	ownGroup(cmd)
+	setProcessGroup(cmd)
 	err = cmd.Start()
-	theirs.Close()
+	writeEnd.Close()
 	if err != nil {
 		return err
 	}
 	copied := make(chan struct{})
 	go func() {
 		defer close(copied)
-		_, _ = io.Copy(w, ours) // an error only means that the deadline has passed
+		_, _ = io.Copy(w, readEnd) // an error only means that the deadline has passed
 	}()
 	err = cmd.Wait()
 	killGroup(cmd)
-	if ours.SetReadDeadline(time.Now().Add(killGrace)) != nil {
-		ours.Close() // this system's pipes have no deadlines
+	if readEnd.SetReadDeadline(time.Now().Add(killGrace)) != nil {
+		readEnd.Close() // this system's pipes have no deadlines
 	}
 	<-copied
 	return err
@@ -86,22 +86,22 @@ func (t *tail) Write(b []byte) (int, error) {
 	if len(b) > t.limit {
 		b = b[len(b)-t.limit:]
 	}
-	if over := len(t.buf) + len(b) - t.limit; over > 0 {
-		t.buf = append(t.buf[:0], t.buf[over:]...)
+	if excess := len(t.buf) + len(b) - t.limit; excess > 0 {
+		t.buf = append(t.buf[:0], t.buf[excess:]...)
 	}
 	t.buf = append(t.buf, b...)
 	return n, nil
 }
 
 // String returns the bytes that are kept.
-func (t *tail) String() string { return text(t.buf) }
+func (t *tail) String() string { return validUTF8(t.buf) }
 
-// after returns the line and, below it, as much of the end of the output as
+// withHeader returns the line and, below it, as much of the end of the output as
 // fits.
-func (t *tail) after(line string) string {
+func (t *tail) withHeader(line string) string {
 	room := t.limit - len(line) - 1
 	if room <= 0 || len(t.buf) == 0 {
 		return line
 	}
-	return line + "\n" + text(t.buf[max(0, len(t.buf)-room):])
+	return line + "\n" + validUTF8(t.buf[max(0, len(t.buf)-room):])
 }

@@ -21,7 +21,7 @@ func sh(command string) *local.Probe {
 	return &local.Probe{Kind: local.KindScript, Args: []string{"/bin/sh", "-c", command}, Timeout: 50 * time.Millisecond}
 }
 
-func TestTheExitCodeIsTheStatus(t *testing.T) {
+func TestExitCodeDeterminesStatus(t *testing.T) {
 	for _, c := range []struct{ command, status, output string }{
 		{"echo fine", catalog.Passing, "fine\n"},
 		{"echo fine >&2; exit 0", catalog.Passing, "fine\n"},
@@ -32,7 +32,7 @@ func TestTheExitCodeIsTheStatus(t *testing.T) {
 		{"printf 'a\\377b'", catalog.Passing, "ab"},
 		{"cat", catalog.Passing, ""}, // nothing to read
 	} {
-		status, output := script(t.Context(), sh(c.command), 100)
+		status, output := runScript(t.Context(), sh(c.command), 100)
 		if status != c.status || output != c.output {
 			t.Errorf("%s: got %s %q, want %s %q", c.command, status, output, c.status, c.output)
 		}
@@ -41,29 +41,29 @@ func TestTheExitCodeIsTheStatus(t *testing.T) {
 
 func TestArgsAreNotInterpretedByAShell(t *testing.T) {
 	p := &local.Probe{Args: []string{"/bin/echo", "$HOME; exit 2"}}
-	if status, output := script(t.Context(), p, 100); status != catalog.Passing || output != "$HOME; exit 2\n" {
+	if status, output := runScript(t.Context(), p, 100); status != catalog.Passing || output != "$HOME; exit 2\n" {
 		t.Errorf("got %s %q", status, output)
 	}
 }
 
-func TestAMissingProgramIsCritical(t *testing.T) {
+func TestMissingProgramIsCritical(t *testing.T) {
 	p := &local.Probe{Args: []string{"/no/such/program"}}
-	if status, output := script(t.Context(), p, 100); status != catalog.Critical || !strings.Contains(output, "no such file") {
+	if status, output := runScript(t.Context(), p, 100); status != catalog.Critical || !strings.Contains(output, "no such file") {
 		t.Errorf("got %s %q", status, output)
 	}
 }
 
-func TestOutputKeepsItsEnd(t *testing.T) {
-	status, output := script(t.Context(), sh("i=0; while [ $i -lt 2000 ]; do echo line $i; i=$((i+1)); done; exit 2"), 20)
+func TestLongOutputKeepsTail(t *testing.T) {
+	status, output := runScript(t.Context(), sh("i=0; while [ $i -lt 2000 ]; do echo line $i; i=$((i+1)); done; exit 2"), 20)
 	if want := "ine 1998\nline 1999\n"; status != catalog.Critical || output != "l"+want {
 		t.Errorf("got %s %q", status, output)
 	}
 }
 
-func TestATimeoutIsCriticalAndSaysSo(t *testing.T) {
+func TestTimeoutIsReportedAsCritical(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	status, output := script(ctx, sh("echo begun; sleep 1000"), 100)
+	status, output := runScript(ctx, sh("echo begun; sleep 1000"), 100)
 	if status != catalog.Critical || !strings.HasPrefix(output, "Timed out (50ms) running check") {
 		t.Errorf("got %s %q", status, output)
 	}
@@ -79,7 +79,7 @@ func TestKillingAScriptKillsItsChildren(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan string)
 	go func() {
-		status, _ := script(ctx, sh("sleep 1000 >"+fifo+" & wait"), 100)
+		status, _ := runScript(ctx, sh("sleep 1000 >"+fifo+" & wait"), 100)
 		done <- status
 	}()
 	pipe, err := os.Open(fifo) // returns when the child has opened it
@@ -91,19 +91,19 @@ func TestKillingAScriptKillsItsChildren(t *testing.T) {
 	if status := <-done; status != catalog.Critical {
 		t.Errorf("got %s", status)
 	}
-	waitForEnd(t, pipe)
+	waitForEOF(t, pipe)
 }
 
 // The child holds the script's output and a pipe open. The pipe ends only when
 // the child is dead.
-func TestTheEndOfAScriptKillsItsChildren(t *testing.T) {
+func TestScriptExitKillsItsChildren(t *testing.T) {
 	fifo := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	done := make(chan string)
 	go func() {
-		status, output := script(t.Context(), sh("exec 3>"+fifo+"; sleep 777 & echo started"), 100)
+		status, output := runScript(t.Context(), sh("exec 3>"+fifo+"; sleep 777 & echo started"), 100)
 		done <- status + " " + output
 	}()
 	pipe, err := os.Open(fifo) // returns when the script has opened it
@@ -114,20 +114,20 @@ func TestTheEndOfAScriptKillsItsChildren(t *testing.T) {
 	if got := <-done; got != "passing started\n" {
 		t.Errorf("got %q", got)
 	}
-	waitForEnd(t, pipe)
+	waitForEOF(t, pipe)
 }
 
-// waitForEnd waits until all processes that hold the other end of the pipe are
+// waitForEOF waits until all processes that hold the other end of the pipe are
 // dead.
-func waitForEnd(t *testing.T, pipe io.Reader) {
+func waitForEOF(t *testing.T, pipe io.Reader) {
 	t.Helper()
-	end := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		_, err := io.ReadAll(pipe)
-		end <- err
+		done <- err
 	}()
 	select {
-	case err := <-end:
+	case err := <-done:
 		if err != nil {
 			t.Fatal(err)
 		}

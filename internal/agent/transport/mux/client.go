@@ -15,7 +15,7 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// ErrTooLong says that an answer is longer than MaxAnswer. The server has
+// ErrTooLong says that an answer is longer than MaxResponse. The server has
 // carried out the request all the same.
 var ErrTooLong = errors.New("mux: the answer is too long")
 
@@ -57,9 +57,9 @@ func (c *Client) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, err
 		}
-		answer, sent, err := l.ask(req, body)
+		payload, sent, err := l.roundTrip(req, body)
 		if err == nil {
-			return decodeAnswer(answer, req)
+			return decodeResponse(payload, req)
 		}
 		switch {
 		case sent, req.Context().Err() != nil:
@@ -134,10 +134,10 @@ func (c *Client) connect(addr string) (net.Conn, error) {
 		return nil, err
 	}
 	var hello [1]byte
-	_ = conn.SetReadDeadline(time.Now().Add(aliveWithin))
+	_ = conn.SetReadDeadline(time.Now().Add(heartbeatTimeout))
 	switch _, err = io.ReadFull(conn, hello[:]); {
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		err = fmt.Errorf("connected, but heard nothing for %v", aliveWithin)
+		err = fmt.Errorf("connected, but heard nothing for %v", heartbeatTimeout)
 	case err != nil:
 		err = errHello
 	case hello[0] != version:
@@ -162,9 +162,9 @@ type link struct {
 	waiting map[uint64]chan []byte // where each request's answer goes, by ID
 }
 
-// ask sends a request and waits for the answer. If sent is false, the request
+// roundTrip sends a request and waits for the answer. If sent is false, the request
 // was certainly not sent.
-func (l *link) ask(req *http.Request, body []byte) (answer []byte, sent bool, err error) {
+func (l *link) roundTrip(req *http.Request, body []byte) (payload []byte, sent bool, err error) {
 	if isClosed(l.down) { // the queue may still have room, but nobody reads it any more
 		return nil, false, l.err
 	}
@@ -174,7 +174,7 @@ func (l *link) ask(req *http.Request, body []byte) (answer []byte, sent bool, er
 	id := l.last
 	l.waiting[id] = c
 	l.mu.Unlock()
-	defer l.forget(id)
+	defer l.unregister(id)
 	frame := appendRequest(beginFrame(make([]byte, 0, 512+len(body)), id), req)
 	select {
 	case l.queue <- endFrame(append(frame, body...)):
@@ -184,8 +184,8 @@ func (l *link) ask(req *http.Request, body []byte) (answer []byte, sent bool, er
 		return nil, false, req.Context().Err()
 	}
 	select {
-	case answer = <-c:
-		return answer, true, nil
+	case payload = <-c:
+		return payload, true, nil
 	case <-l.down:
 		return nil, true, fmt.Errorf("mux: the connection broke: %w", l.err)
 	case <-req.Context().Done():
@@ -193,8 +193,8 @@ func (l *link) ask(req *http.Request, body []byte) (answer []byte, sent bool, er
 	}
 }
 
-// forget forgets a request whose answer nobody waits for any more.
-func (l *link) forget(id uint64) {
+// unregister forgets a request whose answer nobody waits for any more.
+func (l *link) unregister(id uint64) {
 	l.mu.Lock()
 	delete(l.waiting, id)
 	l.mu.Unlock()
@@ -205,14 +205,14 @@ func (l *link) forget(id uint64) {
 func (l *link) receive(conn net.Conn) error {
 	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
-		if err := l.stayAlive(conn, r); err != nil {
+		if err := l.awaitFrame(conn, r); err != nil {
 			return err
 		}
-		payload, err := wire.ReadFrame(r, nil, MaxAnswer)
+		payload, err := wire.ReadFrame(r, nil, MaxResponse)
 		if err != nil {
 			return err
 		}
-		id, answer, err := splitID(payload)
+		id, resp, err := splitID(payload)
 		if err != nil {
 			return err
 		}
@@ -221,25 +221,25 @@ func (l *link) receive(conn net.Conn) error {
 		delete(l.waiting, id)
 		l.mu.Unlock()
 		if c != nil {
-			c <- answer // does not block: the channel has room for one answer
+			c <- resp // does not block: the channel has room for one answer
 		}
 	}
 }
 
-// stayAlive waits until a frame begins to arrive. After some time of silence it
+// awaitFrame waits until a frame begins to arrive. After some time of silence it
 // sends a heartbeat and waits once more.
-func (l *link) stayAlive(conn net.Conn, r *bufio.Reader) error {
-	if buffered(r) {
+func (l *link) awaitFrame(conn net.Conn, r *bufio.Reader) error {
+	if frameBuffered(r) {
 		return nil
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(aliveAfter))
+	_ = conn.SetReadDeadline(time.Now().Add(heartbeatAfter))
 	_, err := r.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		select {
 		case l.queue <- endFrame(beginFrame(nil, 0)):
 		default: // the queue is full; the frames in it serve as a heartbeat
 		}
-		_ = conn.SetReadDeadline(time.Now().Add(aliveWithin))
+		_ = conn.SetReadDeadline(time.Now().Add(heartbeatTimeout))
 		_, err = r.Peek(1)
 	}
 	if err == nil {

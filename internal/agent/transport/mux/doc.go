@@ -12,7 +12,7 @@
 //	err := mux.Serve(ctx, conn, reader, handler, log) // on the other side
 //
 // What fits is whole in memory on both sides: a body of at most MaxBody, an
-// answer of at most MaxAnswer. There is no flow control and none is needed.
+// answer of at most MaxResponse. There is no flow control and none is needed.
 // Longer or slower requests should go another way.
 //
 // # The wire

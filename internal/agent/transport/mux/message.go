@@ -14,10 +14,10 @@ import (
 
 // The limits of requests and answers.
 const (
-	MaxBody    = 64 << 10 // bytes in a request's body
-	MaxAnswer  = 1 << 20  // bytes in an answer, including its headers
-	maxHead    = 64 << 10 // bytes in a request without its body
-	maxHeaders = 256
+	MaxBody     = 64 << 10 // bytes in a request's body
+	MaxResponse = 1 << 20  // bytes in an answer, including its headers
+	maxHead     = 64 << 10 // bytes in a request without its body
+	maxHeaders  = 256
 )
 
 // Fits reports whether a request can be sent as a frame. Its length must be
@@ -26,13 +26,13 @@ func Fits(req *http.Request) bool {
 	if req.ContentLength < 0 || req.ContentLength > MaxBody || req.ContentLength == 0 && req.Body != nil && req.Body != http.NoBody {
 		return false
 	}
-	const lengths = 16 // at most so many bytes encode the lengths of a few strings
+	const lengthOverhead = 16 // at most so many bytes encode the lengths of a few strings
 	// Encoding a path as %XX may triple its length.
-	n, size := 0, 4*lengths+len(req.Method)+len(req.Host)+3*len(req.URL.Path)+len(req.URL.RawQuery)
+	n, size := 0, 4*lengthOverhead+len(req.Method)+len(req.Host)+3*len(req.URL.Path)+len(req.URL.RawQuery)
 	for name, values := range req.Header {
 		for _, v := range values {
 			n++
-			size += lengths + len(name) + len(v)
+			size += lengthOverhead + len(name) + len(v)
 		}
 	}
 	return n <= maxHeaders && size <= maxHead
@@ -42,9 +42,9 @@ func Fits(req *http.Request) bool {
 type outcome uint8
 
 const (
-	answered outcome = iota
-	tooLong          // the answer is too long for a frame
-	aborted          // the handler panicked
+	completed outcome = iota
+	tooLong           // the answer is too long for a frame
+	aborted           // the handler panicked
 )
 
 // frameHead is the size of the length in front of a frame's payload. endFrame
@@ -62,9 +62,9 @@ func endFrame(frame []byte) []byte {
 	return frame
 }
 
-// buffered reports whether the next frame has arrived completely. Reading it
+// frameBuffered reports whether the next frame has arrived completely. Reading it
 // then does not wait for the network.
-func buffered(r *bufio.Reader) bool {
+func frameBuffered(r *bufio.Reader) bool {
 	if r.Buffered() < frameHead {
 		return false
 	}
@@ -108,15 +108,15 @@ func decodeRequest(b []byte) (*http.Request, error) {
 	return req, nil
 }
 
-// appendAnswer appends the status and the headers of an answer. The body must
+// appendResponse appends the status and the headers of an answer. The body must
 // follow.
-func appendAnswer(b []byte, status int, h http.Header) []byte {
-	b = wire.AppendUvarint(append(b, byte(answered)), uint64(status))
+func appendResponse(b []byte, status int, h http.Header) []byte {
+	b = wire.AppendUvarint(append(b, byte(completed)), uint64(status))
 	return appendHeaders(b, h)
 }
 
-// decodeAnswer returns the answer to req. Its body shares the memory of b.
-func decodeAnswer(b []byte, req *http.Request) (*http.Response, error) {
+// decodeResponse returns the answer to req. Its body shares the memory of b.
+func decodeResponse(b []byte, req *http.Request) (*http.Response, error) {
 	r := wire.NewReader(b)
 	switch o := outcome(r.Byte()); {
 	case r.Err() != nil:
@@ -124,7 +124,7 @@ func decodeAnswer(b []byte, req *http.Request) (*http.Response, error) {
 		return nil, ErrTooLong
 	case o == aborted:
 		return nil, errAborted
-	case o != answered:
+	case o != completed:
 		r.Fail(fmt.Errorf("%w: outcome %d", wire.ErrNewer, o))
 	}
 	status := r.Uvarint()

@@ -62,21 +62,21 @@ func FuzzDecodeRequest(f *testing.F) {
 	})
 }
 
-func FuzzDecodeAnswer(f *testing.F) {
-	f.Add(append(appendAnswer(nil, 200, http.Header{"X-Consul-Index": {"7"}, "Vary": {"a", "b"}}), "body"...))
+func FuzzDecodeResponse(f *testing.F) {
+	f.Add(append(appendResponse(nil, 200, http.Header{"X-Consul-Index": {"7"}, "Vary": {"a", "b"}}), "body"...))
 	f.Add([]byte{byte(tooLong)})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		resp, err := decodeAnswer(b, nil)
+		resp, err := decodeResponse(b, nil)
 		if err != nil {
 			return
 		}
 		body, _ := io.ReadAll(resp.Body)
-		again, err := decodeAnswer(append(appendAnswer(nil, resp.StatusCode, resp.Header), body...), nil)
+		decoded, err := decodeResponse(append(appendResponse(nil, resp.StatusCode, resp.Header), body...), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d := cmp.Diff(resp.Header, again.Header); d != "" || again.StatusCode != resp.StatusCode {
-			t.Errorf("encoded and decoded again: %d, %s", again.StatusCode, d)
+		if d := cmp.Diff(resp.Header, decoded.Header); d != "" || decoded.StatusCode != resp.StatusCode {
+			t.Errorf("encoded and decoded again: %d, %s", decoded.StatusCode, d)
 		}
 	})
 }

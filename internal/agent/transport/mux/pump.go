@@ -8,13 +8,13 @@ import (
 
 // The limits of a connection.
 const (
-	version     = 1
-	queueLength = 256              // frames that wait to be sent
-	burstSize   = 64 << 10         // bytes that are sent with one write, if so many are waiting
-	sendTimeout = 10 * time.Second // for one write
-	aliveAfter  = 5 * time.Second  // after so much silence, a client sends a heartbeat
-	aliveWithin = 5 * time.Second  // the server must answer a heartbeat within this time
-	deadAfter   = 30 * time.Second // after so much silence, a server closes the connection
+	version          = 1
+	queueLength      = 256              // frames that wait to be sent
+	burstSize        = 64 << 10         // bytes that are sent with one write, if so many are waiting
+	sendTimeout      = 10 * time.Second // for one write
+	heartbeatAfter   = 5 * time.Second  // after so much silence, a client sends a heartbeat
+	heartbeatTimeout = 5 * time.Second  // the server must answer a heartbeat within this time
+	idleTimeout      = 30 * time.Second // after so much silence, a server closes the connection
 )
 
 // pump sends queued frames until done is closed or a write fails. It sends all

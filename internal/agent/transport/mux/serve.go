@@ -17,9 +17,9 @@ import (
 	"praetor/internal/lib/wire"
 )
 
-// maxUnderWay is how many requests of one connection may be under way at the
+// maxInFlight is how many requests of one connection may be under way at the
 // same time.
-const maxUnderWay = 16384
+const maxInFlight = 16384
 
 // Serve answers the requests that arrive on a connection, and returns why it
 // ended. It ends when the connection breaks, when ctx ends, or when the client
@@ -28,7 +28,7 @@ const maxUnderWay = 16384
 // returns, it closes the connection and waits for the requests under way.
 func Serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h http.Handler, log *slog.Logger) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	s := &serving{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
+	s := &serverConn{ctx: ctx, handler: h, log: log, remote: conn.RemoteAddr().String(), queue: make(chan []byte, queueLength)}
 	stop := context.AfterFunc(ctx, func() { conn.Close() }) // ends the pump and receive
 	defer stop()
 	s.running.Go(func() { cancel(pump(conn, s.queue, ctx.Done())) })
@@ -39,8 +39,8 @@ func Serve(ctx context.Context, conn net.Conn, r *bufio.Reader, h http.Handler, 
 	return context.Cause(ctx)
 }
 
-// serving is the server's end of one connection.
-type serving struct {
+// serverConn is the server's end of one connection.
+type serverConn struct {
 	ctx     context.Context // ends with the connection
 	handler http.Handler
 	log     *slog.Logger
@@ -48,10 +48,10 @@ type serving struct {
 	queue   chan []byte // frames
 
 	running  sync.WaitGroup
-	underWay atomic.Int64
+	inFlight atomic.Int64
 }
 
-func (s *serving) send(frame []byte) {
+func (s *serverConn) send(frame []byte) {
 	select {
 	case s.queue <- frame:
 	case <-s.ctx.Done():
@@ -59,10 +59,10 @@ func (s *serving) send(frame []byte) {
 }
 
 // receive reads requests and has each answered in a goroutine of its own.
-func (s *serving) receive(conn net.Conn, r *bufio.Reader) error {
+func (s *serverConn) receive(conn net.Conn, r *bufio.Reader) error {
 	for {
-		if !buffered(r) {
-			_ = conn.SetReadDeadline(time.Now().Add(deadAfter))
+		if !frameBuffered(r) {
+			_ = conn.SetReadDeadline(time.Now().Add(idleTimeout))
 		}
 		payload, err := wire.ReadFrame(r, nil, maxHead+MaxBody)
 		if err != nil {
@@ -81,21 +81,21 @@ func (s *serving) receive(conn net.Conn, r *bufio.Reader) error {
 			return err
 		}
 		req.RemoteAddr = s.remote
-		if s.underWay.Add(1) > maxUnderWay {
-			s.answer(id, req, http.HandlerFunc(refuse))
+		if s.inFlight.Add(1) > maxInFlight {
+			s.handle(id, req, http.HandlerFunc(rejectBusy))
 			continue
 		}
-		s.running.Go(func() { s.answer(id, req.WithContext(s.ctx), s.handler) })
+		s.running.Go(func() { s.handle(id, req.WithContext(s.ctx), s.handler) })
 	}
 }
 
-func refuse(w http.ResponseWriter, _ *http.Request) {
-	http.Error(w, fmt.Sprintf("This agent has forwarded %d requests that are still under way", maxUnderWay), http.StatusTooManyRequests)
+func rejectBusy(w http.ResponseWriter, _ *http.Request) {
+	http.Error(w, fmt.Sprintf("This agent has forwarded %d requests that are still under way", maxInFlight), http.StatusTooManyRequests)
 }
 
-// answer lets the handler answer one request and sends its answer.
-func (s *serving) answer(id uint64, req *http.Request, h http.Handler) {
-	w := &writer{header: http.Header{}, frame: beginFrame(make([]byte, 0, 512), id)}
+// handle lets the handler answer one request and sends its answer.
+func (s *serverConn) handle(id uint64, req *http.Request, h http.Handler) {
+	w := &responseWriter{header: http.Header{}, frame: beginFrame(make([]byte, 0, 512), id)}
 	defer func() {
 		if p := recover(); p != nil {
 			if w.outcome != tooLong {
@@ -106,7 +106,7 @@ func (s *serving) answer(id uint64, req *http.Request, h http.Handler) {
 				s.log.Error("panic in the answer to a forwarded request", "method", req.Method, "path", path, "panic", p, "stack", string(debug.Stack()))
 			}
 		}
-		s.underWay.Add(-1)
+		s.inFlight.Add(-1)
 		s.send(w.finish())
 	}()
 	var err error
@@ -117,34 +117,34 @@ func (s *serving) answer(id uint64, req *http.Request, h http.Handler) {
 	h.ServeHTTP(w, req)
 }
 
-// writer collects an answer in a frame. It is an http.ResponseWriter.
-type writer struct {
-	header  http.Header
-	frame   []byte
-	begun   bool // the frame contains the answer's status and headers
-	outcome outcome
+// responseWriter collects an answer in a frame. It is an http.ResponseWriter.
+type responseWriter struct {
+	header      http.Header
+	frame       []byte
+	wroteHeader bool // the frame contains the answer's status and headers
+	outcome     outcome
 }
 
 // Header implements http.ResponseWriter.
-func (w *writer) Header() http.Header { return w.header }
+func (w *responseWriter) Header() http.Header { return w.header }
 
 // WriteHeader implements http.ResponseWriter.
-func (w *writer) WriteHeader(status int) {
-	if w.begun {
+func (w *responseWriter) WriteHeader(status int) {
+	if w.wroteHeader {
 		return
 	}
-	w.begun = true
-	w.frame = appendAnswer(w.frame, status, w.header)
+	w.wroteHeader = true
+	w.frame = appendResponse(w.frame, status, w.header)
 }
 
-var errAnswerTooLong = fmt.Errorf("%w: more than %d bytes", ErrTooLong, MaxAnswer)
+var errResponseTooLong = fmt.Errorf("%w: more than %d bytes", ErrTooLong, MaxResponse)
 
 // Write implements http.ResponseWriter.
-func (w *writer) Write(b []byte) (int, error) {
+func (w *responseWriter) Write(b []byte) (int, error) {
 	w.WriteHeader(http.StatusOK)
-	if len(w.frame)-frameHead+len(b) > MaxAnswer {
+	if len(w.frame)-frameHead+len(b) > MaxResponse {
 		w.outcome = tooLong
-		return 0, errAnswerTooLong
+		return 0, errResponseTooLong
 	}
 	w.frame = append(w.frame, b...)
 	return len(b), nil
@@ -152,13 +152,13 @@ func (w *writer) Write(b []byte) (int, error) {
 
 // SetReadDeadline and SetWriteDeadline are for http.ResponseController. They do
 // nothing: request and answer are in memory, so no read or write ever waits.
-func (w *writer) SetReadDeadline(time.Time) error  { return nil }
-func (w *writer) SetWriteDeadline(time.Time) error { return nil }
+func (w *responseWriter) SetReadDeadline(time.Time) error  { return nil }
+func (w *responseWriter) SetWriteDeadline(time.Time) error { return nil }
 
 // finish returns the complete frame.
-func (w *writer) finish() []byte {
+func (w *responseWriter) finish() []byte {
 	w.WriteHeader(http.StatusOK)
-	if w.outcome == answered && len(w.frame)-frameHead <= MaxAnswer {
+	if w.outcome == completed && len(w.frame)-frameHead <= MaxResponse {
 		return endFrame(w.frame)
 	}
 	return endFrame(append(w.frame[:frameHead+8], byte(max(w.outcome, tooLong))))

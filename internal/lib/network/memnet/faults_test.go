@@ -55,7 +55,7 @@ func (p pair) dial(address string) error {
 	return err
 }
 
-func TestAOneWayPartitionDeliversTheRequestButNotTheResponse(t *testing.T) {
+func TestOneWayPartitionDropsOnlyResponses(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		heal := p.Add(Rule{From: addrB, To: addrA, Loss: 1})
 		p.client.Write([]byte("request"))
@@ -72,18 +72,18 @@ func TestAOneWayPartitionDeliversTheRequestButNotTheResponse(t *testing.T) {
 	})
 }
 
-func TestOneRetransmissionTimeoutRepairsAllThatAPartitionDropped(t *testing.T) {
+func TestOneTimeoutRetransmitsAllLostSegments(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		heal := p.Add(Rule{Loss: 1})
 		for _, b := range []byte("abcdef") {
 			p.client.Write([]byte{b})
 		}
 		heal()
-		wantRead(t, p.server, minRetransmit+time.Millisecond, "abcdef", os.ErrDeadlineExceeded)
+		wantRead(t, p.server, minRTO+time.Millisecond, "abcdef", os.ErrDeadlineExceeded)
 	})
 }
 
-func TestAPartitionOfOnePortSparesTheOthers(t *testing.T) {
+func TestPortPartitionDoesNotAffectOtherPorts(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		p.Add(Rule{To: addrB, Port: 1, Loss: 1})
 		if err := p.dial("127.0.0.2:1"); !errors.Is(err, os.ErrDeadlineExceeded) {
@@ -117,7 +117,7 @@ func TestLossDropsDatagramsButOnlyDelaysStreams(t *testing.T) {
 	})
 }
 
-func TestPeersNoticeAKilledProcessAtOnce(t *testing.T) {
+func TestPeersNoticeKilledProcessImmediately(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		p.server.Write([]byte("last"))
 		p.b.Kill()
@@ -128,7 +128,7 @@ func TestPeersNoticeAKilledProcessAtOnce(t *testing.T) {
 	})
 }
 
-func TestAMachineWithoutPowerIsSilentUntilItBoots(t *testing.T) {
+func TestPoweredOffHostIsUnresponsiveUntilBoot(t *testing.T) {
 	withPair(t, func(t *testing.T, p pair) {
 		p.server.Write([]byte("never sent"))
 		p.b.PowerOff()

@@ -163,7 +163,7 @@ func (s *socket) init(h *Host, local netip.AddrPort) {
 // has passed. The caller holds the mutex.
 func (s *socket) wait(readable func() bool) error {
 	for {
-		if err := s.check(s.readDeadline); err != nil || readable() {
+		if err := s.checkUsable(s.readDeadline); err != nil || readable() {
 			return err
 		}
 		if s.readDeadline.IsZero() {
@@ -176,8 +176,8 @@ func (s *socket) wait(readable func() bool) error {
 	}
 }
 
-// check returns the error of an operation with this deadline, or nil if it may proceed.
-func (s *socket) check(deadline time.Time) error {
+// checkUsable returns the error of an operation with this deadline, or nil if it may proceed.
+func (s *socket) checkUsable(deadline time.Time) error {
 	switch {
 	case s.closed:
 		return net.ErrClosed

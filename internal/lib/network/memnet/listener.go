@@ -93,10 +93,10 @@ func (h *Host) handshake(ctx context.Context, to netip.AddrPort) (*conn, error) 
 	if err != nil {
 		return nil, err
 	}
-	there, synLost := n.transmit(h.addr, to)
-	back, ackLost := n.transmit(to.Addr(), local)
+	synDelay, synLost := n.transmit(h.addr, to)
+	ackDelay, ackLost := n.transmit(to.Addr(), local)
 	n.mu.Unlock()
-	err = sleep(ctx, there+back)
+	err = sleep(ctx, synDelay+ackDelay)
 	n.mu.Lock()
 	switch peer := n.hosts[to.Addr()]; {
 	case err != nil:

@@ -66,7 +66,7 @@ func (n *Net) SetName(name string, addrs ...netip.Addr) {
 
 // transmit decides the fate of one packet. The caller holds n.mu.
 func (n *Net) transmit(from netip.Addr, to netip.AddrPort) (delay time.Duration, lost bool) {
-	rng := n.path(from, to.Addr())
+	rng := n.pathRand(from, to.Addr())
 	delay, jitter := baseDelay, baseJitter
 	for _, r := range n.rules {
 		if from != to.Addr() && r.matches(from, to) {
@@ -81,9 +81,9 @@ func (r *Rule) matches(from netip.Addr, to netip.AddrPort) bool {
 	return (!r.From.IsValid() || r.From == from) && (!r.To.IsValid() || r.To == to.Addr()) && (r.Port == 0 || r.Port == to.Port())
 }
 
-// path returns the generator for packets from one host to another. Each path has its
+// pathRand returns the generator for packets from one host to another. Each path has its
 // own, so that one more packet on one path does not change what happens on the others.
-func (n *Net) path(from, to netip.Addr) *rand.Rand {
+func (n *Net) pathRand(from, to netip.Addr) *rand.Rand {
 	key := [2]netip.Addr{from, to}
 	if n.paths[key] == nil {
 		h := fnv.New64a()

@@ -14,8 +14,8 @@ import (
 // TCP's retransmission timeout doubles from the first value up to the second, as on
 // Linux. After maxRetransmits attempts, about 15 minutes, the connection fails.
 const (
-	minRetransmit  = 200 * time.Millisecond
-	maxRetransmit  = 2 * time.Minute
+	minRTO         = 200 * time.Millisecond
+	maxRTO         = 2 * time.Minute
 	maxRetransmits = 15
 )
 
@@ -37,7 +37,7 @@ type conn struct {
 type segment struct {
 	data      []byte
 	fin       bool
-	arrives   time.Time
+	arrival   time.Time
 	lost      bool // this transmission is dropped
 	delivered bool // an earlier transmission arrived, but its acknowledgment was dropped
 }
@@ -70,7 +70,7 @@ func (c *conn) Read(b []byte) (int, error) {
 func (c *conn) Write(b []byte) (int, error) {
 	c.ready.L.Lock()
 	defer c.ready.L.Unlock()
-	err := c.check(c.writeDeadline)
+	err := c.checkUsable(c.writeDeadline)
 	if err == nil && (c.err != 0 || c.finSent) {
 		err = os.NewSyscallError("write", syscall.EPIPE)
 	}
@@ -89,37 +89,37 @@ func (c *conn) opError(op string, err error) error {
 
 // send queues a segment behind those that are not acknowledged yet.
 func (c *conn) send(s segment) {
-	c.launch(&s, 0)
+	c.schedule(&s, 0)
 	if c.unacked = append(c.unacked, s); len(c.unacked) == 1 {
-		c.host.net.after(time.Until(s.arrives), c.advance)
+		c.host.net.after(time.Until(s.arrival), c.advance)
 	}
 }
 
-// launch decides the fate of a transmission of s that begins after the given wait.
-func (c *conn) launch(s *segment, wait time.Duration) {
+// schedule decides the fate of a transmission of s that begins after the given wait.
+func (c *conn) schedule(s *segment, wait time.Duration) {
 	delay, lost := c.host.net.transmit(c.local.Addr(), c.peer.local)
-	s.arrives, s.lost = time.Now().Add(wait+delay), lost
+	s.arrival, s.lost = time.Now().Add(wait+delay), lost
 }
 
 // advance delivers the segments that are due, and sets the timer for the next one.
 func (c *conn) advance() {
 	for len(c.unacked) > 0 {
 		s := &c.unacked[0]
-		if wait := time.Until(s.arrives); wait > 0 {
+		if wait := time.Until(s.arrival); wait > 0 {
 			c.host.net.after(wait, c.advance)
 			return
 		}
 		if c.retransmits > 0 { // under the rules that apply now, not those when the timer was set
 			_, s.lost = c.host.net.transmit(c.local.Addr(), c.peer.local)
 		}
-		switch acked := c.arrive(s); {
+		switch acked := c.deliver(s); {
 		case c.err != 0:
 		case acked:
 			c.acknowledge()
 		case c.retransmits == maxRetransmits:
 			c.fail(syscall.ETIMEDOUT)
 		default:
-			c.launch(s, min(minRetransmit<<c.retransmits, maxRetransmit))
+			c.schedule(s, min(minRTO<<c.retransmits, maxRTO))
 			c.retransmits++
 		}
 	}
@@ -131,15 +131,15 @@ func (c *conn) acknowledge() {
 	c.unacked = slices.Delete(c.unacked, 0, 1)
 	for i := range c.unacked {
 		if c.retransmits > 0 && c.unacked[i].lost {
-			c.launch(&c.unacked[i], 0)
+			c.schedule(&c.unacked[i], 0)
 		}
 	}
 	c.retransmits = 0
 }
 
-// arrive hands s to the peer, and reports whether the acknowledgment gets back. A peer
+// deliver hands s to the peer, and reports whether the acknowledgment gets back. A peer
 // that no longer knows the connection responds with a reset instead.
-func (c *conn) arrive(s *segment) (acked bool) {
+func (c *conn) deliver(s *segment) (acked bool) {
 	n, p := c.host.net, c.peer
 	if s.lost || n.hosts[p.local.Addr()] == nil {
 		return false

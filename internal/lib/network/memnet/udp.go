@@ -55,7 +55,7 @@ func (p *packetConn) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error
 	n := p.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	err := p.check(p.writeDeadline)
+	err := p.checkUsable(p.writeDeadline)
 	if err == nil && len(b) > maxDatagram {
 		err = os.NewSyscallError("sendto", syscall.EMSGSIZE)
 	}

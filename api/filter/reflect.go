@@ -1,0 +1,70 @@
+package filter
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+)
+
+// Of returns the schema of a struct type, or of a pointer to one. It contains
+// every field under its own name, except those in minimize. It panics if no
+// filter can select a field of some type.
+func Of[T any](omit ...string) Schema[T] {
+	t := reflect.TypeFor[T]()
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	schema := Schema[T]{}
+	for name, field := range structSchema(t, omit...) {
+		schema[name] = func(m *match, depth int) (test[T], error) {
+			ok, err := field(m, depth)
+			return func(in *scope, v T) bool { return ok(in, reflect.Indirect(reflect.ValueOf(v))) }, err
+		}
+	}
+	return schema
+}
+
+// structSchema is Of for a struct type that is only known at run time.
+func structSchema(t reflect.Type, omit ...string) Schema[reflect.Value] {
+	schema := Schema[reflect.Value]{}
+	for i := range t.NumField() {
+		if f := t.Field(i); !slices.Contains(omit, f.Name) {
+			schema[f.Name] = fieldOfType(f.Type, func(v reflect.Value) reflect.Value { return v.Field(i) })
+		}
+	}
+	return schema
+}
+
+// fieldOfType returns a field of type t whose value get returns.
+func fieldOfType(t reflect.Type, get func(reflect.Value) reflect.Value) Field[reflect.Value] {
+	switch t.Kind() {
+	case reflect.String:
+		return Text(func(v reflect.Value) string { return get(v).String() })
+	case reflect.Int:
+		return Number(func(v reflect.Value) int { return int(get(v).Int()) })
+	case reflect.Uint8, reflect.Uint16:
+		return Number(func(v reflect.Value) int { return int(get(v).Uint()) })
+	case reflect.Bool:
+		return Truth(func(v reflect.Value) bool { return get(v).Bool() })
+	case reflect.Struct:
+		return Struct(get, structSchema(t))
+	case reflect.Slice:
+		return Texts(func(v reflect.Value) []string { return get(v).Interface().([]string) })
+	case reflect.Map:
+		if t == reflect.TypeFor[map[string]string]() {
+			return Map(func(v reflect.Value) map[string]string { return get(v).Interface().(map[string]string) }, Text(Itself))
+		}
+		identity := func(v reflect.Value) reflect.Value { return v }
+		return Map(func(v reflect.Value) map[string]reflect.Value { return mapValues(get(v)) }, fieldOfType(t.Elem(), identity))
+	}
+	panic(fmt.Sprintf("filter: a field of type %v cannot be selected", t))
+}
+
+// mapValues returns the values of a map by key.
+func mapValues(m reflect.Value) map[string]reflect.Value {
+	values := make(map[string]reflect.Value, m.Len())
+	for i := m.MapRange(); i.Next(); {
+		values[i.Key().String()] = i.Value()
+	}
+	return values
+}

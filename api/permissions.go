@@ -1,0 +1,301 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"praetor/catalog"
+	"praetor/internal/access"
+	"praetor/internal/acl"
+	"praetor/internal/state"
+)
+
+// A permission is what a token must have for a method of a route. The table in the
+// manual is made of the texts.
+type permission struct {
+	text string
+	// requests returns what the path and the parameters need. It is nil if that
+	// depends on the body or on the answer; then the handler asks c.who.
+	requests func(*API, *call) []acl.Request
+}
+
+func fixedPermission(q acl.Request) *permission {
+	return &permission{string(q.Resource) + " " + q.Access.String(), func(*API, *call) []acl.Request { return []acl.Request{q} }}
+}
+
+// pathPermission is a need for what the rest of the path names.
+func pathPermission(text string, newRequest func(string) acl.Request) *permission {
+	return &permission{text, func(_ *API, c *call) []acl.Request { return []acl.Request{newRequest(c.rest)} }}
+}
+
+// agentPermission is a need for the node of the agent that answers.
+func agentPermission(text string, newRequest func(string) acl.Request) *permission {
+	return &permission{text, func(a *API, _ *call) []acl.Request { return []acl.Request{newRequest(a.cfg.Access.Node)} }}
+}
+
+// The needs that the router checks.
+var (
+	public   = &permission{text: "nothing"} // the token is not even looked at
+	anyToken = &permission{text: "a token that exists, or none"}
+
+	aclRead, aclWrite           = fixedPermission(acl.ACL.Read("")), fixedPermission(acl.ACL.Write(""))
+	operatorRead, operatorWrite = fixedPermission(acl.Operator.Read("")), fixedPermission(acl.Operator.Write(""))
+	keyringRead, keyringWrite   = fixedPermission(acl.Keyring.Read("")), fixedPermission(acl.Keyring.Write(""))
+
+	// A secondary datacenter may be unable to resolve any other token until it has
+	// accepted its rebuilt primary.
+	operatorOrRecovery = &permission{text: "operator write, or the server's `agent_recovery` token"}
+
+	agentRead      = agentPermission("agent read", acl.Agent.Read)
+	agentWrite     = agentPermission("agent write", acl.Agent.Write)
+	localNodeWrite = agentPermission("node write", acl.Node.Write)
+
+	nodeRead    = pathPermission("node read", acl.Node.Read)
+	serviceRead = pathPermission("service read", acl.Service.Read)
+	eventWrite  = pathPermission("event write", acl.Event.Write)
+	keyWrite    = pathPermission("key write", acl.Key.Write)
+
+	keyRead   = &permission{"key read; of many keys, rows: key read, and with `enable_key_list_policy` key list on the prefix", keyReadRequests}
+	keyDelete = &permission{"key write; with `?recurse` on the prefix and in every rule below it", keyDeleteRequests}
+
+	localServiceRead   = &permission{"service read", pathServiceRequests(acl.Read)}
+	localServiceWrite  = &permission{"service write", pathServiceRequests(acl.Write)}
+	localCheckWrite    = &permission{"write on the check's service, or else on the node", func(a *API, c *call) []acl.Request { return a.localCheckRequests(c.rest) }}
+	sessionWrite       = &permission{"session write on the session's node", sessionWriteRequests}
+	existingQueryWrite = &permission{"query write on its name, if it has one; also on a new name", queryWriteRequests}
+)
+
+// The needs that handlers check.
+var (
+	perNodeRead       = &permission{text: "rows: node read"}
+	perServiceRead    = &permission{text: "rows: service read"}
+	perInstanceRead   = &permission{text: "rows: node read, and service read if there is a service"}
+	perLocalCheckRead = &permission{text: "rows: read on the check's service, or else on the node"}
+	perSessionRead    = &permission{text: "rows: session read on the session's node"}
+	perEventRead      = &permission{text: "rows: event read"}
+	perQueryRead      = &permission{text: "rows: query read; acl write for queries without a name"}
+
+	newServiceWrite = &permission{text: "service write, also on the service that it replaces"}
+	newCheckWrite   = &permission{text: localCheckWrite.text}
+	newSessionWrite = &permission{text: sessionWrite.text}
+	newQueryWrite   = &permission{text: "query write on its name; without a name, a token or a session is enough"}
+	nodeWrite       = &permission{text: "node write"}
+	registerWrite   = &permission{text: "write on each node and service that it changes, or whose check it changes"}
+	deregisterWrite = &permission{text: "node write; or service write for a service or its check"}
+	queryRead       = &permission{text: "query read, if it has a name; `/execute`, rows: node read and service read, by the query's token if it has one"}
+	perOperation    = &permission{text: "for each operation what the single request needs; the answer to a refusal is 409"}
+)
+
+func keyReadRequests(a *API, c *call) []acl.Request {
+	switch {
+	case !c.q.flag("recurse") && !c.q.flag("keys"):
+		return []acl.Request{acl.Key.Read(c.rest)}
+	case a.cfg.Access.KeyList:
+		return []acl.Request{{Resource: acl.Key, Access: acl.List, Name: c.rest}}
+	}
+	return nil
+}
+
+func keyDeleteRequests(_ *API, c *call) []acl.Request {
+	if c.q.flag("recurse") {
+		return []acl.Request{acl.DeleteTree(c.rest)}
+	}
+	return []acl.Request{acl.Key.Write(c.rest)}
+}
+
+func pathServiceRequests(level acl.Access) func(*API, *call) []acl.Request {
+	return func(a *API, c *call) []acl.Request { return a.localServiceRequests(c.rest, level) }
+}
+
+// localServiceRequests returns the question for a service of this agent, if it has one with that ID.
+func (a *API) localServiceRequests(id string, level acl.Access) []acl.Request {
+	for _, s := range a.cfg.Agent.Services() {
+		if s.ID == id {
+			return []acl.Request{{Resource: acl.Service, Access: level, Name: s.Service}}
+		}
+	}
+	return nil
+}
+
+// localCheckRequests returns the question for changing a check of this agent, if it has one with that ID.
+func (a *API) localCheckRequests(id string) []acl.Request {
+	for _, k := range a.cfg.Agent.Checks() {
+		if k.CheckID == id {
+			return []acl.Request{acl.OwnerOf(k, acl.Write)}
+		}
+	}
+	return nil
+}
+
+// reauthorize checks again, right before the agent acts, the questions for its
+// service or check in the path. The router asks nothing for an unknown ID, and
+// that may have been registered since.
+func (a *API) reauthorize(c *call, noun string) error {
+	if c.caller == nil {
+		return nil
+	}
+	reqs := c.permission.requests(a, c)
+	if reqs == nil {
+		return Missingf("Unknown %s ID %q. Ensure that the %[1]s ID is passed, not the %[1]s name.", noun, c.rest)
+	}
+	return c.caller.Require(reqs...)
+}
+
+func (a *API) authorizeService(c *call, def ServiceDefinition) error {
+	if c.caller == nil {
+		return nil
+	}
+	reqs := append(a.localServiceRequests(cmp.Or(def.ID, def.Name), acl.Write), acl.Service.Write(def.Name))
+	for _, k := range def.Checks {
+		reqs = append(reqs, a.extraCheckRequests(k)...)
+	}
+	return c.caller.Require(reqs...)
+}
+
+// extraCheckRequests returns what a check needs that concerns more than its service. An
+// alias shows the health of another one, and the ID of a maintenance blocks it.
+func (a *API) extraCheckRequests(def CheckDefinition) []acl.Request {
+	reqs := a.localServiceRequests(def.AliasService, acl.Read)
+	if id := cmp.Or(def.ID, def.Name); id == "_node_maintenance" || strings.HasPrefix(id, "_service_maintenance:") {
+		reqs = append(reqs, acl.Node.Write(a.cfg.Access.Node))
+	}
+	return reqs
+}
+
+func (a *API) authorizeCheck(c *call, def CheckDefinition) error {
+	if c.caller == nil {
+		return nil
+	}
+	owner := []acl.Request{acl.Node.Write(a.cfg.Access.Node)}
+	if def.ServiceID != "" {
+		if owner = a.localServiceRequests(def.ServiceID, acl.Write); owner == nil {
+			return Missingf("ServiceID %q does not exist", def.ServiceID)
+		}
+	}
+	return c.caller.Require(slices.Concat(owner, a.extraCheckRequests(def), a.localCheckRequests(cmp.Or(def.ID, def.Name)))...)
+}
+
+// contextWithToken returns the request's context with its token, for what the agent
+// writes to the catalog on the caller's behalf.
+func (c *call) contextWithToken() context.Context {
+	return access.CredentialOf(c.r).NewContext(c.r.Context())
+}
+
+func sessionWriteRequests(a *API, c *call) []acl.Request {
+	if session, _ := a.cfg.Store.View().KV.Session(c.rest, nil); session != nil {
+		return []acl.Request{acl.Session.Write(sessionNodeName(session))}
+	}
+	return nil
+}
+
+func queryWriteRequests(a *API, c *call) []acl.Request {
+	q, _ := a.cfg.Store.View().Catalog.Query(c.rest, nil)
+	return queryRequests(q, acl.Write)
+}
+
+// queryRequests returns the question for a prepared query. One without a name is
+// protected only by its ID, which nobody can guess.
+func queryRequests(q *catalog.Query, level acl.Access) []acl.Request {
+	if q == nil || q.Name == "" && q.Template.Type == "" {
+		return nil
+	}
+	return []acl.Request{{Resource: acl.Query, Access: level, Name: q.Name}}
+}
+
+func (c *call) canReadQuery(q *catalog.Query) bool {
+	reqs := queryRequests(q, acl.Read)
+	return c.canReadSecrets() || reqs != nil && c.caller.May(reqs[0])
+}
+
+// redactQuery hides the token of a query from who may not see secrets.
+func (c *call) redactQuery(q *catalog.Query) *catalog.Query {
+	if q.Token == "" || c.canReadSecrets() {
+		return q
+	}
+	clone := *q
+	clone.Token = redacted
+	return &clone
+}
+
+// deniedOperations returns an error for each operation of a transaction that the caller may not do.
+func (a *API) deniedOperations(c *call, ops []state.Operation) (denied []state.OpError) {
+	if c.caller == nil {
+		return nil
+	}
+	cat := a.cfg.Store.View().Catalog
+	for i := range ops {
+		var err error
+		if ops[i].Entry != nil {
+			err = a.authorizeKeyOp(c, &ops[i])
+		} else {
+			err = authorizeCatalogOp(c.caller, cat, ops[:i], ops[i])
+		}
+		if err != nil {
+			denied = append(denied, state.OpError{Op: i, What: err.Error()})
+		}
+	}
+	return denied
+}
+
+func (a *API) authorizeKeyOp(c *call, op *state.Operation) error {
+	switch key := op.Entry.Key; op.Verb {
+	case state.VerbGet, state.VerbGetOrEmpty:
+		if !c.canReadKey(key) {
+			op.Verb = state.VerbGetOrEmpty // its result is left out, and no error tells whether it exists
+		}
+	case state.VerbGetTree:
+		if a.cfg.Access.KeyList {
+			return c.caller.Require(acl.Request{Resource: acl.Key, Access: acl.List, Name: key})
+		}
+	case state.VerbCheckIndex, state.VerbCheckSession:
+		return c.caller.Require(acl.Key.Read(key))
+	case state.VerbDeleteTree:
+		return c.caller.Require(acl.DeleteTree(key))
+	default:
+		return c.caller.Require(acl.Key.Write(key))
+	}
+	return nil
+}
+
+// authorizeCatalogOp checks an operation on the catalog, which follows those in before.
+func authorizeCatalogOp(caller *acl.Caller, cat *catalog.State, before []state.Operation, op state.Operation) error {
+	reg := op.Row.Normalize()
+	switch op.Verb {
+	case state.VerbGet:
+		return nil
+	case state.VerbSet, state.VerbCAS:
+		for _, b := range before { // the service of a check may be new too
+			if len(reg.Checks) > 0 && b.Row != nil && b.Row.Node.Node == reg.Node.Node && (b.Verb == state.VerbSet || b.Verb == state.VerbCAS) {
+				if s := b.Row.Normalize().Service; s != nil && s.ID == reg.Checks[0].ServiceID {
+					reg.Service = s
+				}
+			}
+		}
+		return caller.RequireRegister(cat, reg)
+	}
+	d := catalog.Deregistration{Node: reg.Node.Node}
+	if reg.Service != nil {
+		d.ServiceID = reg.Service.ID
+	} else if len(reg.Checks) > 0 {
+		d.CheckID = reg.Checks[0].CheckID
+	} else if n, _ := cat.NodeByID(reg.Node.ID, nil); n != nil { // the ID counts, whatever name stands beside it
+		d.Node = n.Node
+	}
+	return caller.RequireDeregister(cat, d)
+}
+
+func (c *call) canReadResult(r state.OpResult) bool {
+	switch {
+	case r.Node != nil:
+		return c.caller.SeesNode(r.Node)
+	case r.Service != nil:
+		return c.caller.SeesService(r.Service)
+	case r.Check != nil:
+		return c.canReadCheck(r.Check)
+	}
+	return c.canReadKey(r.Entry.Key)
+}
+
+func (c *call) canReadCheck(k *catalog.Check) bool { return c.caller.May(acl.OwnerOf(k, acl.Read)) }

@@ -1,0 +1,100 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+
+	"praetor/catalog"
+	"praetor/internal/apitypes"
+)
+
+func toAPINode(row *catalog.Node) Node {
+	n := Node(*row)
+	n.TaggedAddresses, n.Meta = orEmptyMap(n.TaggedAddresses), orEmptyMap(n.Meta)
+	return n
+}
+
+func toAPIService(row *catalog.Service) Service {
+	meta, extra := apitypes.FromMeta(row.Meta)
+	return Service{
+		Kind: row.Kind, ID: row.ID, Service: row.Service, Tags: orEmpty(row.Tags), Address: row.Address,
+		TaggedAddresses: row.TaggedAddresses, Meta: orEmptyMap(meta), Port: row.Port, Weights: row.Weights,
+		EnableTagOverride: row.EnableTagOverride, KeptFields: withMeshDefaults(extra),
+		CreateIndex: row.CreateIndex, ModifyIndex: row.ModifyIndex,
+	}
+}
+
+func toCatalogService(i catalog.Instance) CatalogService {
+	n, s := i.Node, i.Service
+	meta, extra := apitypes.FromMeta(s.Meta)
+	return CatalogService{
+		ID: n.ID, Node: n.Node, Address: n.Address, Datacenter: n.Datacenter,
+		TaggedAddresses: orEmptyMap(n.TaggedAddresses), NodeMeta: orEmptyMap(n.Meta),
+		ServiceKind: s.Kind, ServiceID: s.ID, ServiceName: s.Service, ServiceTags: orEmpty(s.Tags),
+		ServiceAddress: s.Address, ServiceTaggedAddresses: s.TaggedAddresses,
+		ServiceWeights: s.Weights, ServiceMeta: orEmptyMap(meta), ServicePort: s.Port,
+		ServiceEnableTagOverride: s.EnableTagOverride,
+		ServiceProxy:             extra.Proxy, ServiceConnect: extra.Connect,
+		ServiceSocketPath: extra.SocketPath, ServiceLocality: extra.Locality,
+		CreateIndex: s.CreateIndex, ModifyIndex: s.ModifyIndex,
+	}
+}
+
+func toAgentService(s *catalog.Service, datacenter string) AgentService {
+	meta, extra := apitypes.FromMeta(s.Meta)
+	return AgentService{
+		Kind: s.Kind, ID: s.ID, Service: s.Service, Tags: orEmpty(s.Tags), Meta: orEmptyMap(meta), KeptFields: extra,
+		Port: s.Port, Address: s.Address, TaggedAddresses: s.TaggedAddresses, Weights: s.Weights,
+		EnableTagOverride: s.EnableTagOverride, Datacenter: datacenter,
+	}
+}
+
+func toAPICheck(c *catalog.Check) Check {
+	return Check{
+		Node: c.Node, CheckID: c.CheckID, Name: c.Name, Status: c.Status,
+		Notes: c.Notes, Output: c.Output,
+		ServiceID: c.ServiceID, ServiceName: c.ServiceName, ServiceTags: orEmpty(c.ServiceTags),
+		Type: c.Type, Interval: c.Interval, Timeout: c.Timeout, Definition: json.RawMessage(cmp.Or(c.Definition, "{}")),
+		CreateIndex: c.CreateIndex, ModifyIndex: c.ModifyIndex,
+	}
+}
+
+func toServiceEntry(i catalog.Instance) ServiceEntry {
+	return ServiceEntry{Node: toAPINode(i.Node), Service: toAPIService(i.Service), Checks: mapSlice(i.Checks, toAPICheck)}
+}
+
+// mapSlice applies f to every element. The result is never nil, so an empty list
+// becomes [] and not null.
+func mapSlice[A, B any](in []A, f func(A) B) []B {
+	out := make([]B, len(in))
+	for i, a := range in {
+		out[i] = f(a)
+	}
+	return out
+}
+
+// filterSlice returns a new list of the elements for which f returns true. The result
+// is never nil.
+func filterSlice[A any](in []A, f func(A) bool) []A {
+	out := make([]A, 0, len(in))
+	for _, a := range in {
+		if f(a) {
+			out = append(out, a)
+		}
+	}
+	return out
+}
+
+func orEmpty(list []string) []string {
+	if list == nil {
+		return []string{}
+	}
+	return list
+}
+
+func orEmptyMap(m map[string]string) map[string]string {
+	if m == nil {
+		return map[string]string{}
+	}
+	return m
+}

@@ -1,0 +1,100 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"praetor/api"
+	"praetor/api/archive"
+	"praetor/internal/lib/hcl"
+)
+
+// Scripts and the consul command read these from a server that is alone.
+func TestSingleServerRespondsLikeConsul(t *testing.T) {
+	t.Parallel()
+	ip := reserveAddrs(t, 1)[0]
+	p := start(t, ip, "-dev", "-node=n1", "-bind="+ip, "-client="+ip).ready()
+	p.mustDo(200, "PUT", "/v1/agent/check/register", `{"Name": "twin", "AliasNode": "n1"}`)
+	for path, want := range map[string]string{
+		"/v1/agent/members?ns=team":       `"vsn"`,
+		"/v1/coordinate/node/n1":          `"Vec"`,
+		"/v1/coordinate/nodes":            `"Vec"`,
+		"/v1/operator/raft/configuration": `"LastIndex"`,
+	} {
+		eventually(t, func() string {
+			if got := p.mustDo(200, "GET", path, "").body; !strings.Contains(got, want) {
+				return want + " in " + got
+			}
+			return ""
+		})
+	}
+	eventually(t, func() string {
+		if c := get[map[string]api.Check](p, "/v1/agent/checks")["twin"]; c.Status != "passing" || c.Type != "alias" {
+			return "a passing alias: " + c.Output
+		}
+		return ""
+	})
+	meta, _, err := archive.Read(strings.NewReader(p.mustDo(200, "GET", "/v1/snapshot", "").body), 1<<20)
+	if err != nil || meta.Version != archive.OwnVersion {
+		t.Errorf("a snapshot has version %d, %v", meta.Version, err)
+	}
+}
+
+func TestDebugRecordsEveryPart(t *testing.T) {
+	t.Parallel()
+	ip, dir := reserveAddrs(t, 1)[0], filepath.Join(t.TempDir(), "out")
+	start(t, ip, "-dev", "-bind="+ip, "-client="+ip, "-hcl=enable_debug = true").ready()
+	if _, stderr, code := cli(t, "debug", "-http-addr="+ip, "-duration=1s", "-archive=false", "-output="+dir); code != 0 || stderr != "" {
+		t.Fatalf("exit %d: %s", code, stderr)
+	}
+	for _, name := range strings.Fields("index.json agent.json host.json members.json agent.log profile.prof trace.out */metrics.json */heap.prof */goroutine.prof") {
+		found, _ := filepath.Glob(filepath.Join(dir, name))
+		if len(found) == 0 {
+			t.Errorf("%s is missing", name)
+		} else if b, _ := os.ReadFile(found[0]); len(b) == 0 && name != "agent.log" {
+			t.Errorf("%s is empty", name)
+		}
+	}
+}
+
+// The files ask for TLS, ACLs, encrypted gossip and the service mesh.
+func TestConsulProductionConfigStartsUnchanged(t *testing.T) {
+	binaryPath(t) // it is built from this folder
+	configDir, _ := filepath.Abs("testdata/production")
+	t.Chdir(t.TempDir())
+	cli(t, "tls", "ca", "create")
+	cli(t, "tls", "cert", "create", "-server")
+	for _, name := range []string{"all", "server", "client"} {
+		text, err := os.ReadFile(filepath.Join(configDir, name+".hcl"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		tree, err := hcl.Parse(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, _ := json.Marshal(tree)
+		if err := os.WriteFile(name+".json", b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for format, dir := range map[string]string{".hcl": configDir, ".json": "."} {
+		ips := reserveAddrs(t, 2)
+		var p *process
+		for i, role := range []string{"server", "client"} {
+			p = start(t, ips[i], "-node="+role, "-bind="+ips[i], "-client="+ips[i], "-retry-join="+ips[0], "-data-dir="+t.TempDir(),
+				"-config-file="+dir+"/all"+format, "-config-file="+dir+"/"+role+format)
+		}
+		eventually(t, func() string {
+			a, _ := p.do("GET", "/v1/health/service/web?passing&token=00000000-0000-4000-8000-000000000001", "")
+			if !strings.Contains(a.body, `"rack":"r1"`) {
+				return format + ": a passing service in " + a.body
+			}
+			return ""
+		})
+		p.mustDo(403, "PUT", "/v1/kv/a", "without a token")
+	}
+}

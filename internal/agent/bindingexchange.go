@@ -1,0 +1,168 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"praetor/internal/agent/transport"
+	"praetor/internal/roster"
+	"praetor/internal/wan"
+	"praetor/raft"
+)
+
+// run exchanges bindings until ctx ends.
+func (b *binder) run(ctx context.Context) {
+	for b.datacenters.Self().Cluster == 0 {
+		if !sleep(ctx, clusterPoll) {
+			return
+		}
+	}
+	start, lastJoin := time.Now(), time.Time{}
+	unboundSince := map[string]time.Time{} // since when each name has been unbound
+	for {
+		var unbound []string // seen before the round, so the round has asked about them
+		b.datacenters.View(func(d *wan.Directory) { unbound = d.Unbound() })
+		r := b.runRound(ctx, false)
+		next := roundInterval
+		b.update(func(d *wan.Directory) {
+			for _, name := range unbound {
+				if unboundSince[name].IsZero() {
+					unboundSince[name] = time.Now()
+				}
+				if r.hasQuorum && (!r.otherUnreachable(name) || time.Since(unboundSince[name]) > bindTimeout) {
+					d.Bind(name, time.Now().UnixMilli())
+				}
+			}
+			contacted := len(d.Names()) > 1 || b.targetsResponded.Load() && len(b.missingNeighbors()) == 0
+			d.Joining = d.Joining && !r.peerJoined && !(r.hasQuorum && contacted) && time.Since(start) < joinTimeout
+			d.Expire(time.Since(start)+1, b.cfg.Join.ForgetWAN)
+			if d.Joining {
+				next = compareDelay
+			} else if len(r.unreachable)+len(d.Unbound())+len(d.Absent()) > 0 {
+				next = roundRetry
+			}
+		})
+		b.ready.Store(true)
+		if time.Since(lastJoin) >= compareDelay && b.joinAbsent(ctx) { // a refused join asks for another round
+			lastJoin = time.Now()
+		}
+		select {
+		case <-time.After(next):
+		case <-b.changed:
+		case <-ctx.Done():
+		}
+		if !sleep(ctx, roundGap) {
+			return
+		}
+	}
+}
+
+// joinAbsent starts to join the servers that are known only from bindings. It reports
+// whether there are any.
+func (b *binder) joinAbsent(ctx context.Context) bool {
+	absent := b.datacenters.members((*wan.Directory).Absent)
+	for _, m := range absent {
+		b.spawn(func() {
+			if err := b.wan.JoinOne(ctx, m.Addr.String()); err != nil {
+				b.log.Debug("agent: a server of another datacenter is missing in the WAN pool", "pool", "wan", "member", m.Name, "error", err)
+			}
+		})
+	}
+	return len(absent) > 0
+}
+
+// roundResult is the outcome of one exchange with each server.
+type roundResult struct {
+	hasQuorum   bool            // at least half of the cluster's other voters have responded
+	peerJoined  bool            // one of the cluster's servers knows all datacenters
+	responded   map[string]bool // by name of each datacenter asked: whether a server has responded
+	unreachable []wan.Peer      // the servers that have not responded
+	legacy      []wan.Peer      // the servers that keep no bindings
+}
+
+// otherUnreachable reports whether a datacenter other than the named one has not responded.
+func (r roundResult) otherUnreachable(name string) bool {
+	for dc, responded := range r.responded {
+		if !responded && !strings.EqualFold(dc, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// runRound exchanges bindings with all servers at once. For failed, see wan.Directory.Peers.
+func (b *binder) runRound(ctx context.Context, includeFailed bool) roundResult {
+	r := roundResult{responded: map[string]bool{}}
+	if b.federation.left.Load() {
+		return r
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, exchangeTimeout, errNoResponse)
+	defer cancel()
+	var msg wan.Message
+	var peers []wan.Peer
+	b.datacenters.View(func(d *wan.Directory) { msg, peers = d.Message(), d.Peers(includeFailed) })
+	var exchanges sync.WaitGroup
+	responded := 0 // like r, guarded by b.mu
+	for _, n := range b.neighbors() {
+		if !includeFailed && !n.State.Live() {
+			continue
+		}
+		p := wan.Peer{Datacenter: msg.Datacenter, Identity: msg.Identity, Server: wan.Server{Name: n.Name + "." + msg.Datacenter, Addr: roster.AgentOf(n).Addr}}
+		exchanges.Go(func() {
+			m, err := b.dialer(b.trust.HandshakeLAN).Exchange(ctx, p.Addr, msg)
+			b.update(func(d *wan.Directory) {
+				if r.recordOutcome(p, err) && (err != nil || d.Receive(m)) {
+					responded++
+					r.peerJoined = r.peerJoined || err == nil && !m.Joining
+				}
+			})
+		})
+	}
+	for _, p := range peers {
+		exchanges.Go(func() {
+			m, err := b.dialer(b.trust.HandshakeWAN).Exchange(ctx, p.Addr, msg)
+			if errors.Is(err, transport.ErrNoBindings) {
+				p.Identity = b.datacenters.Identify(ctx, p.Addr)
+			}
+			b.update(func(d *wan.Directory) { r.applyRemote(d, p, m, err) })
+		})
+	}
+	exchanges.Wait()
+	voters := b.driver.core.Status().Config.Voters
+	otherVoters := len(slices.DeleteFunc(slices.Clone(voters), func(p raft.Peer) bool { return string(p.ID) == b.id }))
+	r.hasQuorum = len(voters) > 0 && 2*responded >= otherVoters
+	return r
+}
+
+// recordOutcome records how an exchange ended, and reports whether the server is running.
+func (r *roundResult) recordOutcome(p wan.Peer, err error) bool {
+	if errors.Is(err, transport.ErrNoBindings) {
+		r.legacy = append(r.legacy, p)
+	} else if err != nil {
+		r.unreachable = append(r.unreachable, p)
+		return false
+	}
+	return true
+}
+
+// applyRemote applies the outcome of an exchange with a server of another datacenter.
+func (r *roundResult) applyRemote(d *wan.Directory, p wan.Peer, m wan.Message, err error) {
+	running := r.recordOutcome(p, err)
+	r.responded[p.Datacenter] = r.responded[p.Datacenter] || running
+	if !running {
+		d.RecordNoResponse(p.Addr)
+		return
+	}
+	if err == nil {
+		d.Receive(m)
+		p.Datacenter, p.Identity = m.Datacenter, m.Identity
+		if i := slices.IndexFunc(m.Servers, func(s wan.Server) bool { return s.Addr == p.Addr }); i >= 0 {
+			p.Server = m.Servers[i]
+		}
+	}
+	d.RecordResponse(p)
+}

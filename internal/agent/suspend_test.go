@@ -1,0 +1,47 @@
+package agent
+
+import (
+	"log/slog"
+	"net/netip"
+	"testing"
+	"time"
+
+	"praetor/internal/agent/gossip"
+	"praetor/internal/agent/loop"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/server"
+	"praetor/raft"
+	"praetor/swim"
+)
+
+// After a standstill of the machine, a leader must not answer reads from its
+// old lease. It soon gets a new one.
+func TestSuspendInvalidatesLease(t *testing.T) {
+	pool := swim.DefaultLAN()
+	pool.Addr = netip.MustParseAddrPort("127.0.0.1:8301")
+	core, err := server.New(0, server.Config{ID: "a", Name: "a", Datacenter: "dc1", Bootstrap: true, Gossip: pool, Rand: entropy.Source{}.NewRand()}, raft.Stored{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := slog.New(slog.DiscardHandler)
+	lan := &gossip.Pool{Loop: loop.New(loop.NewClock())}
+	d := newDriver(core, lan, nil, log)
+	acquireLease := func() {
+		for !d.hasLease() {
+			d.core.Tick(d.Now())
+			for _, w := range d.takeEffects(d.Now()).Writes {
+				d.core.Persisted(d.Now(), w.ID)
+			}
+		}
+	}
+	acquireLease()
+	d.suspend.offset.Add(-int64(30 * time.Second)) // as if the wall clock had gone on alone
+	if d.hasLease() {
+		t.Error("it reads from a lease of before")
+	}
+	d.takeEffects(d.Now())
+	if d.core.Current(d.Now()) {
+		t.Error("it has its lease again without having asked anybody")
+	}
+	acquireLease()
+}

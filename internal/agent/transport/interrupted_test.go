@@ -1,0 +1,220 @@
+package transport
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"praetor/api"
+	"praetor/api/apitest"
+	"praetor/internal/state"
+	"praetor/swim"
+)
+
+// faultyStore is a store in which something goes wrong with every request that
+// needs a leader.
+type faultyStore struct {
+	*apitest.Store
+	inject func(ctx context.Context) error
+}
+
+func (s faultyStore) Barrier(ctx context.Context, mode state.ReadMode) error {
+	return errors.Join(s.inject(ctx), s.Store.Barrier(ctx, mode))
+}
+
+func (s faultyStore) Write(ctx context.Context, cmd []byte) (state.Result, error) {
+	if err := s.inject(ctx); err != nil {
+		return state.Result{}, err
+	}
+	return s.Store.Write(ctx, cmd)
+}
+
+// requestPath is how a request reaches the store: directly at a server, or through a
+// client agent that forwards it to the server's port.
+type requestPath struct {
+	*testing.T
+	store      *apitest.Store
+	addr       string        // of the agent that is asked
+	stop       func()        // stops it
+	stopServer func()        // stops the server behind it
+	conn       net.Conn      // the client's
+	canceled   chan struct{} // closed when the store's context has ended
+}
+
+// listen serves a handler as an agent does, until stop is called.
+func listen(t *testing.T, h http.Handler) (addr string, stop func()) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	s := api.NewServer(ctx, h)
+	s.ErrorLog = log.New(io.Discard, "", 0)
+	go func() { _ = s.Serve(l) }()
+	t.Cleanup(func() { cancel(); s.Close() })
+	return l.Addr().String(), cancel
+}
+
+func newRequestPath(t *testing.T, viaClient bool, row interruption) *requestPath {
+	w := &requestPath{T: t, store: apitest.NewStore(), canceled: make(chan struct{})}
+	inject := func(ctx context.Context) error {
+		if row.fault == nil {
+			return nil
+		}
+		return row.fault(w, ctx)
+	}
+	var h http.Handler = api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Store: faultyStore{w.store, inject}})
+	if row.handler != nil {
+		h = row.handler
+	}
+	if !viaClient {
+		w.addr, w.stop = listen(t, h)
+		return w
+	}
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	w.stopServer = cancel
+	go NewPort(l, 100, h, nil, slog.New(slog.DiscardHandler)).Run(ctx)
+	r := NewServers(t.Context(), plainDialer, "dc1", 0, slog.New(slog.DiscardHandler))
+	r.update([]swim.Member{(&fakeServer{Listener: l}).member("n1")}, "a client")
+	w.addr, w.stop = listen(t, api.New(api.Config{Datacenter: "dc1", Agent: &apitest.Agent{}, Forward: r.Proxy()}))
+	return w
+}
+
+// send sends a request and returns the outcome: a status, "nothing" or "a part".
+func (w *requestPath) send(request string) string {
+	var err error
+	if w.conn, err = net.Dial("tcp", w.addr); err != nil {
+		w.Fatal(err)
+	}
+	defer w.conn.Close()
+	if _, err := io.WriteString(w.conn, request); err != nil {
+		w.Fatal(err)
+	}
+	if strings.HasSuffix(request, "half") {
+		_ = w.conn.(*net.TCPConn).CloseWrite()
+	}
+	resp, err := http.ReadResponse(bufio.NewReader(w.conn), nil)
+	if err != nil {
+		return "nothing"
+	}
+	if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+		return "a part"
+	}
+	return fmt.Sprint(resp.StatusCode)
+}
+
+// interruption is a row of the table in the documentation of package api.
+type interruption struct {
+	name           string
+	server, client string // what is heard at a server, and at a client agent; "-": it is not asked
+	written        string // whether a write may have been done
+
+	requests   []string
+	fault      func(w *requestPath, ctx context.Context) error // what happens in the store
+	handler    http.HandlerFunc                                // in the server's place
+	wantCancel bool                                            // the store's context ends
+}
+
+const (
+	readRequest             = "GET /v1/kv/a?consistent HTTP/1.1\r\nHost: x\r\n\r\n"
+	blockingRequest         = "GET /v1/kv/a?consistent&index=7 HTTP/1.1\r\nHost: x\r\n\r\n"
+	blockingRequestWithBody = "GET /v1/kv/a?consistent&index=7 HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}"
+	writeRequest            = "PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\n\r\n1"
+	txnRequest              = "PUT /v1/txn HTTP/1.1\r\nHost: x\r\nContent-Length: 48\r\n\r\n" + `[{"KV":{"Verb":"set","Key":"a","Value":"MQ=="}}]`
+	truncatedBody           = "Host: x\r\nContent-Length: 100\r\n\r\nhalf"
+	oversizedBody           = "Host: x\r\nContent-Length: 2000000\r\n\r\n"
+)
+
+// blockAfter returns a function that calls happen and then lets the request wait
+// until it ends.
+func blockAfter(action func(w *requestPath)) func(*requestPath, context.Context) error {
+	return func(w *requestPath, ctx context.Context) error {
+		action(w)
+		<-ctx.Done()
+		close(w.canceled)
+		return ctx.Err()
+	}
+}
+
+func failWith(err error) func(*requestPath, context.Context) error {
+	return func(*requestPath, context.Context) error { return err }
+}
+
+var interruptions = []interruption{
+	{name: "the client goes, and waits", server: "nothing", client: "nothing", written: "",
+		requests: []string{blockingRequest, blockingRequestWithBody}, fault: blockAfter(func(w *requestPath) { w.conn.Close() }), wantCancel: true},
+	{name: "the client goes, and writes", server: "nothing", client: "nothing", written: "maybe",
+		requests: []string{writeRequest, txnRequest}, fault: func(w *requestPath, _ context.Context) error { return w.conn.Close() }},
+	{name: "the agent stops", server: "500", client: "500", written: "maybe",
+		requests: []string{readRequest, blockingRequest, blockingRequestWithBody, writeRequest, txnRequest}, fault: blockAfter(func(w *requestPath) { w.stop() })},
+	{name: "the server behind it stops", server: "-", client: "500", written: "maybe",
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: blockAfter(func(w *requestPath) { w.stopServer() })},
+	{name: "the body breaks off", server: "400", client: "400", written: "no", requests: []string{
+		"PUT /v1/kv/a HTTP/1.1\r\n" + truncatedBody, "PUT /v1/txn HTTP/1.1\r\n" + truncatedBody, "PUT /v1/snapshot HTTP/1.1\r\n" + truncatedBody,
+		"PUT /v1/catalog/register HTTP/1.1\r\n" + truncatedBody, "GET /v1/kv/a?index=7 HTTP/1.1\r\n" + truncatedBody,
+		"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhalf"}},
+	{name: "the body is too large", server: "413", client: "413", written: "no", requests: []string{
+		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody, "PUT /v1/txn HTTP/1.1\r\n" + oversizedBody, "PUT /v1/catalog/register HTTP/1.1\r\n" + oversizedBody,
+		"PUT /v1/kv/a HTTP/1.1\r\n" + oversizedBody + strings.Repeat("x", 2000000)}},
+	{name: "there is no leader", server: "500", client: "500", written: "no",
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: failWith(state.ErrNoLeader)},
+	{name: "the leader changes", server: "500", client: "500", written: "maybe",
+		requests: []string{writeRequest, txnRequest}, fault: failWith(state.ErrLeadershipLost)},
+	{name: "too much is waiting", server: "429", client: "429", written: "no",
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: failWith(state.ErrBusy)},
+	{name: "a handler panics", server: "nothing", client: "500", written: "maybe",
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, fault: func(*requestPath, context.Context) error { panic("as it does in a test") }},
+	{name: "the answer breaks off", server: "a part", client: "a part or 500", written: "maybe",
+		requests: []string{readRequest, blockingRequest, writeRequest, txnRequest}, handler: func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = io.WriteString(w, strings.Repeat("x", 100_000))
+			_ = http.NewResponseController(w).Flush()
+			panic(http.ErrAbortHandler)
+		}},
+}
+
+func TestInterruptedRequestsMatchDocumentation(t *testing.T) {
+	doc, err := os.ReadFile("../../../api/doc.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range interruptions {
+		line := strings.TrimRight(fmt.Sprintf("//\t%-28s %-11s %-16s %s", row.name, row.server, row.client, row.written), " ") + "\n"
+		if !strings.Contains(string(doc), line) {
+			t.Errorf("the documentation of package api has no line\n%s", line)
+		}
+		for i, request := range row.requests {
+			for viaClient, want := range map[bool]string{false: row.server, true: row.client} {
+				if want == "-" {
+					continue
+				}
+				t.Run(fmt.Sprintf("%s/%d/%t", row.name, i, viaClient), func(t *testing.T) {
+					w := newRequestPath(t, viaClient, row)
+					if got := w.send(request); !slices.Contains(strings.Split(want, " or "), got) {
+						t.Errorf("%s is heard, want %s: %.50q", got, want, request)
+					}
+					if row.wantCancel {
+						<-w.canceled
+					}
+					if row.written == "no" && w.store.View().Index != apitest.NewStore().View().Index {
+						t.Error("something was written")
+					}
+				})
+			}
+		}
+	}
+}

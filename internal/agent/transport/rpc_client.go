@@ -1,0 +1,130 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"praetor/catalog"
+	"praetor/dns"
+	"praetor/internal/access"
+	"praetor/internal/lib/wire"
+	"praetor/internal/local"
+	"praetor/internal/state"
+	"praetor/swim/coordinate"
+)
+
+// maxResponse is the size in bytes up to which an agent reads the answer to its
+// own request.
+const maxResponse = 64 << 20
+
+// fetch makes one of the agent's own requests and returns the answer.
+func (r *Servers) fetch(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, method, "http://server"+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	access.FromContext(ctx).AddTo(req.Header)
+	if age, ok := state.MaxStale(ctx); ok {
+		req.Header.Set(headerMaxStale, age.String())
+	}
+	resp, err := r.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	if err != nil {
+		return nil, fmt.Errorf("read the answer of %s: %w", path, err)
+	}
+	if resp.StatusCode != http.StatusOK {
+		return nil, access.ErrorOf(resp.StatusCode, string(b))
+	}
+	return b, nil
+}
+
+// do is like fetch, but decodes the answer from JSON.
+func (r *Servers) do(ctx context.Context, method, path string, body []byte, result any) error {
+	b, err := r.fetch(ctx, method, path, body)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(b, result)
+}
+
+// Write implements Cluster.
+func (r *Servers) Write(ctx context.Context, cmd []byte) (res state.Result, err error) {
+	err = r.do(ctx, http.MethodPost, pathWrite, cmd, &res)
+	return res, err
+}
+
+// Registered implements Cluster.
+func (r *Servers) Registered(ctx context.Context, node string) (v local.View, err error) {
+	err = r.do(ctx, http.MethodGet, pathRegistered+url.PathEscape(node), nil, &v)
+	return v, err
+}
+
+// Node implements dns.Source.
+func (r *Servers) Node(ctx context.Context, dc, name string) (n *catalog.Node, err error) {
+	err = r.lookup(ctx, dc, pathNode+url.PathEscape(name), &n)
+	return n, err
+}
+
+// Service implements dns.Source.
+func (r *Servers) Service(ctx context.Context, dc, name string) ([]catalog.Instance, error) {
+	if err := r.checkDatacenter(dc); err != nil {
+		return nil, err
+	}
+	b, err := r.fetch(ctx, http.MethodGet, pathService+url.PathEscape(name), nil)
+	if err != nil {
+		return nil, err
+	}
+	return decodeInstances(b)
+}
+
+// ByAddress implements dns.Source.
+func (r *Servers) ByAddress(ctx context.Context, dc string, ip netip.Addr) (found dns.Holders, err error) {
+	err = r.lookup(ctx, dc, pathAddress+ip.String(), &found)
+	return found, err
+}
+
+// Query implements dns.Source.
+func (r *Servers) Query(ctx context.Context, _ *rand.Rand, dc, name string, asker catalog.Asker) (a *dns.QueryAnswer, err error) {
+	v := url.Values{"name": {name}, "agent": {asker.Node}, "client": {asker.Addr.String()}}
+	err = r.lookup(ctx, dc, pathQuery+"?"+v.Encode(), &a)
+	return a, err
+}
+
+// Datacenters implements dns.Source.
+func (r *Servers) Datacenters(context.Context) ([]string, error) {
+	return []string{strings.ToLower(r.datacenter)}, nil
+}
+
+// lookup asks a server of the given datacenter, which must be the agent's own.
+func (r *Servers) lookup(ctx context.Context, dc, path string, result any) error {
+	if err := r.checkDatacenter(dc); err != nil {
+		return err
+	}
+	return r.do(ctx, http.MethodGet, path, nil, result)
+}
+
+// checkDatacenter returns an error unless dc is the agent's datacenter.
+func (r *Servers) checkDatacenter(dc string) error {
+	if !strings.EqualFold(dc, r.datacenter) {
+		return dns.ErrUnknownDatacenter
+	}
+	return nil
+}
+
+// Locate implements Cluster.
+func (r *Servers) Locate(ctx context.Context, node string, coord coordinate.Coordinate) error {
+	var ok bool
+	return r.do(ctx, http.MethodPost, pathLocate, coordinate.Append(wire.AppendString(nil, node), coord), &ok)
+}

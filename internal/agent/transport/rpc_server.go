@@ -1,0 +1,137 @@
+package transport
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+
+	"praetor/catalog"
+	"praetor/internal/acl"
+	"praetor/internal/lib/entropy"
+	"praetor/internal/lib/wire"
+	"praetor/internal/state"
+	"praetor/swim/coordinate"
+)
+
+// The paths of the agents' own requests. Only the server port has them.
+const (
+	pathWrite      = "/internal/write"       // POST a command, answers a state.Result
+	pathLocate     = "/internal/locate"      // POST a node's name and coordinate, answers true
+	pathRegistered = "/internal/registered/" // GET a node's local.View
+	pathNode       = "/internal/node/"       // GET a node, for DNS
+	pathService    = "/internal/service/"    // GET a service's instances, for DNS, as appendInstances writes them
+	pathQuery      = "/internal/query"       // GET the result of a prepared query, for DNS
+	pathAddress    = "/internal/address/"    // GET the nodes at an address, for DNS
+)
+
+// headerMaxStale carries the bound of state.WithMaxStale. Older releases ignore it.
+const headerMaxStale = "X-Praetor-Max-Stale"
+
+// Handler answers forwarded requests. It passes those of users to the HTTP API,
+// and answers those of the agents themselves.
+func Handler(apiHandler http.Handler, cluster Cluster, datacenter string, random entropy.Source) http.Handler {
+	routes := http.NewServeMux()
+	routes.HandleFunc("POST "+pathWrite, func(w http.ResponseWriter, r *http.Request) {
+		cmd, err := io.ReadAll(http.MaxBytesReader(w, r.Body, state.MaxCommand))
+		var res state.Result
+		if err == nil {
+			res, err = cluster.Write(r.Context(), cmd)
+		}
+		writeJSON(w, res, err)
+	})
+	routes.HandleFunc("POST "+pathLocate, serveLocate(cluster))
+	get := func(path string, f func(ctx context.Context, arg string) (any, error)) {
+		routes.HandleFunc("GET "+path+"{arg...}", func(w http.ResponseWriter, r *http.Request) {
+			v, err := f(r.Context(), r.PathValue("arg"))
+			writeJSON(w, v, err)
+		})
+	}
+	get(pathRegistered, func(ctx context.Context, arg string) (any, error) { return cluster.Registered(ctx, arg) })
+	get(pathNode, func(ctx context.Context, arg string) (any, error) { return cluster.Node(ctx, datacenter, arg) })
+	routes.HandleFunc("GET "+pathService+"{arg...}", func(w http.ResponseWriter, r *http.Request) {
+		instances, err := cluster.Service(r.Context(), datacenter, r.PathValue("arg"))
+		if err != nil {
+			writeError(w, err)
+			return
+		}
+		w.Write(appendInstances(nil, instances))
+	})
+	routes.HandleFunc("GET "+pathQuery, func(w http.ResponseWriter, r *http.Request) {
+		v := r.URL.Query()
+		client, _ := netip.ParseAddr(v.Get("client")) // the zero Addr means that the address is unknown
+		asker := catalog.Asker{Node: v.Get("agent"), Addr: client}
+		result, err := cluster.Query(r.Context(), random.NewRand(), datacenter, v.Get("name"), asker)
+		writeJSON(w, result, err)
+	})
+	get(pathAddress, func(ctx context.Context, arg string) (any, error) {
+		ip, err := netip.ParseAddr(arg)
+		if err != nil {
+			return nil, err
+		}
+		return cluster.ByAddress(ctx, datacenter, ip)
+	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// The ServeMux must not see these paths. It redirects a path that is
+		// not clean, but a key may well be "a//b".
+		if strings.HasPrefix(r.URL.Path, "/v1/") {
+			apiHandler.ServeHTTP(w, r)
+			return
+		}
+		if r.Header[headerFrom] != nil { // other datacenters use only the HTTP API
+			http.NotFound(w, r)
+			return
+		}
+		if age, err := time.ParseDuration(r.Header.Get(headerMaxStale)); err == nil {
+			r = r.WithContext(state.WithMaxStale(r.Context(), age))
+		}
+		routes.ServeHTTP(w, r)
+	})
+}
+
+// writeJSON answers one of an agent's own requests.
+func writeJSON(w http.ResponseWriter, v any, err error) {
+	if err != nil {
+		writeError(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(w).Encode(v)
+}
+
+func writeError(w http.ResponseWriter, err error) {
+	status := http.StatusInternalServerError
+	var tooLarge *http.MaxBytesError
+	if errors.As(err, &tooLarge) {
+		status = http.StatusRequestEntityTooLarge
+	} else if acl.IsForbidden(err) {
+		status = http.StatusForbidden
+	}
+	http.Error(w, err.Error(), status)
+}
+
+// maxNode is the length in bytes of the longest node name in a request to
+// pathLocate.
+const maxNode = 512
+
+// serveLocate answers Servers.Locate.
+func serveLocate(cluster Cluster) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		b, err := io.ReadAll(http.MaxBytesReader(w, req.Body, maxNode+coordinate.Size+8))
+		if err == nil {
+			r := wire.NewReader(b)
+			node, coord := r.String(maxNode), coordinate.Decode(r)
+			if err = r.Close(); err == nil {
+				err = cluster.Locate(req.Context(), node, coord)
+			} else {
+				err = fmt.Errorf("decode coordinate: %w", err)
+			}
+		}
+		writeJSON(w, err == nil, err)
+	}
+}

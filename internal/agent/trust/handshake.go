@@ -1,0 +1,150 @@
+package trust
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"praetor/internal/agent/pki"
+	"praetor/internal/lib/wire"
+	"praetor/internal/roster"
+	"praetor/swim/keyring"
+)
+
+// HandshakeLAN begins a connection to the server of this datacenter at addr. It
+// returns the connection on which the protocol follows. That one must be closed,
+// and [Policy.Run] does so once the server would no longer be trusted.
+func (p *Policy) HandshakeLAN(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error) {
+	m, known := p.lan.serverAt(addr)
+	return p.handshake(c, protocol, callee{p.serverName(), p.lan.Keys, known && needsPlain(m)})
+}
+
+// HandshakeWAN is HandshakeLAN for a server in the pool of all datacenters.
+func (p *Policy) HandshakeWAN(c net.Conn, addr netip.AddrPort, protocol byte) (net.Conn, error) {
+	m, known := p.wan.serverAt(addr)
+	if !known {
+		return nil, errors.New("the server has left the WAN pool")
+	}
+	return p.handshake(c, protocol, callee{pki.ServerName(roster.AgentOf(m).Datacenter, p.cfg.DNS.Domain), p.wan.Keys, needsPlain(m)})
+}
+
+// callee is what a caller knows about a server.
+type callee struct {
+	name  string               // that its certificate must have
+	keys  func() []keyring.Key // of the pool that both are in
+	plain bool                 // it cannot prove a key
+}
+
+// allowsPlain reports whether a server is called in plain text.
+func (s *settings) allowsPlain(to callee) bool {
+	return !s.VerifyOutgoing && (len(to.keys()) == 0 || to.plain && !s.AutoEncrypt)
+}
+
+func (p *Policy) handshake(raw net.Conn, protocol byte, to callee) (net.Conn, error) {
+	s, c := p.current.Load(), p.open.wrap(raw)
+	if s.allowsPlain(to) {
+		if _, err := c.Write([]byte{protocol}); err != nil {
+			return nil, err
+		}
+		c.watch(func(Rule) error {
+			if !p.current.Load().allowsPlain(to) {
+				return errors.New("the connection is in plain text, and this agent now requires TLS")
+			}
+			return nil
+		})
+		return c, nil
+	}
+	server := peerChain{usage: x509.ExtKeyUsageServerAuth}
+	c.SetDeadline(time.Now().Add(handshakeTimeout))
+	defer c.SetDeadline(time.Time{})
+	if _, err := c.Write([]byte{startTLS}); err != nil {
+		return nil, err
+	}
+	secure := session{tls.Client(c, &tls.Config{
+		MinVersion: tls.VersionTLS13, Certificates: s.rpc.own,
+		InsecureSkipVerify: true, // verifyServer checks the certificate, or introduce checks the key
+		VerifyConnection: func(state tls.ConnectionState) error {
+			server.chain = state.PeerCertificates
+			return s.verifyServer(&server, to.name)
+		},
+	})}
+	key, err := s.authenticate(secure, protocol, to.keys())
+	if err != nil {
+		if _, isNetErr := errors.AsType[*net.OpError](err); isNetErr || errors.Is(err, io.EOF) {
+			err = fmt.Errorf("the server is down, is busy, or is too old for TLS: %w", err)
+		}
+		p.warn("tls: cannot connect to a server", "server", c.RemoteAddr(), "reason", err)
+		return nil, fmt.Errorf("TLS: %w", err)
+	}
+	c.watch(func(Rule) error {
+		s := p.current.Load()
+		return cmp.Or(s.verifyServer(&server, to.name), s.verifyKey(key, to.keys()))
+	})
+	return secure, nil
+}
+
+// verifyServer checks a server's certificate, as far as the settings ask for it.
+func (s *settings) verifyServer(server *peerChain, name string) error {
+	if !s.VerifyOutgoing {
+		return nil
+	}
+	chain, err := server.chain, server.verify(&s.rpc)
+	switch {
+	case err != nil && chain[0].Subject.CommonName == placeholderName:
+		return errors.New("this agent has verify_outgoing, and the server has no cert_file")
+	case err != nil:
+		return fmt.Errorf("verify_outgoing refuses the server's certificate: %w", err)
+	case s.VerifyServerName:
+		if err := chain[0].VerifyHostname(name); err != nil {
+			return fmt.Errorf("verify_server_hostname refuses the server's certificate: %w", err)
+		}
+	}
+	return nil
+}
+
+// verifyKey checks the key that a server has proved, unless its certificate counts instead.
+func (s *settings) verifyKey(proved keyring.Key, keys []keyring.Key) error {
+	if s.VerifyOutgoing || len(keys) == 0 || slices.Contains(keys, proved) {
+		return nil
+	}
+	return errors.New("the server does not have this agent's gossip key")
+}
+
+// authenticate makes the handshake, exchanges the proofs, and waits until the
+// server has admitted this agent. It returns the key that the server has proved,
+// if any.
+func (s *settings) authenticate(c session, protocol byte, keys []keyring.Key) (proved keyring.Key, err error) {
+	if err := c.Handshake(); err != nil {
+		return proved, err
+	}
+	b, err := bindingOf(c.Conn)
+	if err != nil {
+		return proved, err
+	}
+	var callerProof, serverProof proof
+	if len(keys) > 0 {
+		callerProof = b.prove(callerLabel, keys[0])
+	}
+	if _, err := c.Write(append([]byte{protocol}, callerProof[:]...)); err != nil {
+		return proved, err
+	}
+	if _, err := io.ReadFull(c, serverProof[:]); err != nil {
+		return proved, err
+	}
+	proved, _ = b.keyOf(serverLabel, serverProof, keys)
+	if err := s.verifyKey(proved, keys); err != nil {
+		return proved, err
+	}
+	rejection, err := wire.ReadFrame(c, nil, maxRejection)
+	if err == nil && len(rejection) > 0 {
+		err = fmt.Errorf("refused: %s", rejection)
+	}
+	return proved, err
+}

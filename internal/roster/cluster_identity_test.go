@@ -1,0 +1,131 @@
+package roster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"praetor/swim"
+)
+
+// parseServers reads servers as a test writes them: "s1=7" lives and is of cluster
+// 7, "s1=7/dead" has failed, "s1#b=9" has that name and another ID, "s4@1=9" has
+// the address of s1, and "s1=?" does not say of which cluster it is.
+func parseServers(t *testing.T, text string) (members []swim.Member) {
+	t.Helper()
+	for _, word := range strings.Fields(text) {
+		word, state, _ := strings.Cut(word, "/")
+		node, cluster, _ := strings.Cut(word, "=")
+		node, host, moved := strings.Cut(node, "@")
+		name, id, _ := strings.Cut(node, "#")
+		if !moved {
+			host = name[1:]
+		}
+		states := map[string]swim.State{"": swim.Alive, "dead": swim.Dead, "left": swim.Left, "pruned": swim.Pruned}
+		m := serverMember(name, "10.0.0."+host, states[state])
+		m.ID = name + id
+		if cluster != "?" {
+			m.Tags[TagCluster], m.Tags[TagEpoch], _ = strings.Cut(cluster, ".")
+		}
+		members = append(members, m)
+	}
+	return members
+}
+
+// Each story is what an agent sees, line by line: the servers in gossip, the
+// cluster that it belongs to then, and whom it asks.
+func TestClientStaysWithItsCluster(t *testing.T) {
+	for name, steps := range map[string]string{
+		"two clusters meet by mistake, and the agent's own servers restart": `
+			s1=7 s2=7                                -> 7: 1 2
+			s1=7 s2=7 s3=5 s4=5 s5=5                 -> 7: 1 2
+			s1=7/dead s2=7/dead s3=5 s4=5 s5=5       -> 7:
+			s1=7/dead s2=7 s3=5 s4=5 s5=5            -> 7: 2`,
+		"the first server comes back with an empty disk, before the others": `
+			s1=7 s2=7 s3=7                           -> 7: 1 2 3
+			s1#b=0 s2=7/dead s3=7/dead               -> 7: forming
+			s1#b=9 s2=7/dead s3=7/dead               -> 7:
+			s1#b=9                                   -> 7:
+			s1#b=9 s2=7                              -> 7: 2
+			s1#b=9 s2=7/dead                         -> 7:
+			s1#b=9 s2=7 s3=7                         -> 7: 2 3`,
+		"the only server is set up anew": `
+			s1=7                                     -> 7: 1
+			s1=7/dead                                -> 7:
+			s1#b=0                                   -> 7: forming
+			s1#b=9                                   -> 9: 1`,
+		"all servers are set up anew, under other names, where they were": `
+			s1=7 s2=7                                -> 7: 1 2
+			s1=7/dead s2=7/dead s3@1=9               -> 7:
+			s1=7/dead s2=7/dead s3@1=9 s4@2=9        -> 9: 1 2`,
+		"other machines take over, and an operator says so": `
+			s1=7 s2=7                                -> 7: 1 2
+			s1=7/dead s2=7/dead s3=9 s4=9            -> 7:
+			s1=7/left s2=7/dead s3=9 s4=9            -> 7:
+			s1=7/left s2=7/pruned s3=9 s4=9          -> 9: 3 4
+			s1=7 s2=7 s3=9 s4=9                      -> 9: 3 4`,
+		"a cluster that replaced its servers one by one is not held for one that has them all": `
+			s1=7 s2=7 s3=7                           -> 7: 1 2 3
+			s2=7 s3=7 s4=7                           -> 7: 2 3 4
+			s3=7 s4=7 s5=7                           -> 7: 3 4 5
+			s3=7/left s4=7/left s5=7/left s9=8       -> 8: 9`,
+		"a cluster is made": `
+			s1=0 s2=0                                -> 0: forming
+			s1=7 s2=0                                -> 7: 1
+			s1=7 s2=7                                -> 7: 1 2`,
+		"servers of the first release do not say that they were taken in": `
+			s1=? s2=?                                -> 0: 1 2
+			s1=? s2=7                                -> 7: 2 1
+			s1=? s2=7/dead                           -> 7: 1`,
+		"servers that missed a recovery come last, also while the recovered one is down": `
+			s1=7 s2=7 s3=7                           -> 7: 1 2 3
+			s1=7/dead s2=7.a s3=7/dead               -> 7.a: 2
+			s1=7 s2=7.a s3=7                         -> 7.a: 2 1 3
+			s1=7 s2=7.a/dead s3=7                    -> 7.a: 1 3
+			s1=7.b s2=7.a s3=7                       -> 7.b: 1 2 3`,
+		"a server that was recovered by mistake is wiped and joins the others again": `
+			s1=7 s2=7 s3=7.a                         -> 7.a: 3 1 2
+			s1=7 s2=7 s3=0                           -> 7: 1 2`,
+		"who meets two clusters at once takes the larger one": `
+			s1=9 s2=8 s3=8                           -> 8: 2 3`,
+	} {
+		var l ServerList
+		for i, line := range strings.Split(strings.TrimSpace(steps), "\n") {
+			gossip, want, _ := strings.Cut(line, "->")
+			l.Update(parseServers(t, gossip), "dc1", "")
+			if got := summarize(&l); got != strings.TrimSpace(want) {
+				t.Errorf("%s: line %d: %s: got %s", name, i+1, strings.TrimSpace(line), got)
+			}
+		}
+	}
+}
+
+// summarize says to which cluster an agent belongs and whom it asks, by the last number
+// of the address.
+func summarize(l *ServerList) string {
+	text := strings.TrimSuffix(fmt.Sprintf("%x.%x", uint64(l.OwnCluster.Cluster), uint64(l.OwnCluster.Epoch)), ".0") + ":"
+	if l.Forming() {
+		text += " forming"
+	}
+	for _, a := range l.Addrs() {
+		text += fmt.Sprint(" ", a.Addr().As4()[3])
+	}
+	return text
+}
+
+func TestClientWarnsAboutForeignServers(t *testing.T) {
+	var l ServerList
+	for _, c := range []struct{ gossip, want string }{
+		{"s1=7 s2=7", ""},
+		{"s1=7 s2=7 s3=9", "s3 at 10.0.0.3:8301 is of another cluster (9) than this agent (7) and is not asked"},
+		{"s1=7/dead s2=7/left s3=9", "start s1 again, or, if they are gone for good"},
+	} {
+		l.Update(parseServers(t, c.gossip), "dc1", "")
+		if got := l.ForeignWarning(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%s: %q, want %q", c.gossip, got, c.want)
+		}
+	}
+	if addrs := l.Addrs(); len(addrs) > 0 {
+		t.Errorf("asks %v", addrs)
+	}
+}

@@ -1,0 +1,155 @@
+package server
+
+import (
+	"praetor/internal/state"
+	"strings"
+	"testing"
+	"time"
+)
+
+// requestLeave asks n to leave the cluster and waits for its answer.
+func (g *testGroup) requestLeave(n *node) state.Result {
+	g.t.Helper()
+	g.nextID++
+	n.LeaveCluster(g.now, g.nextID, LeaveTimeout)
+	g.drain()
+	resp := g.wait(g.nextID)
+	if resp.Err != nil {
+		g.t.Fatal(resp.Err)
+	}
+	return resp.Result
+}
+
+// leave lets n leave for good, as a driver does.
+func (g *testGroup) leave(n *node) {
+	g.t.Helper()
+	if r := g.requestLeave(n); !r.OK {
+		g.t.Fatalf("%s may not leave: %s", n.cfg.Name, r.Err)
+	}
+	n.Leave(g.now)
+	g.advance(time.Second)
+	n.up = false
+}
+
+// Whoever is left can write, whichever of the two that are well goes: the one that
+// has failed goes first.
+func TestServerLeavesWhileAnotherIsDead(t *testing.T) {
+	for _, leaderLeaves := range []bool{false, true} {
+		g := newGroup(t, 3, expecting(3))
+		l, down := g.leader(), g.follower()
+		other := g.find(func(n *node) bool { return n != l && n != down })
+		down.up = false
+		if leaderLeaves {
+			l, other = other, l
+		}
+		g.leave(other)
+		g.leader()
+		if resp := g.put(l, "a", "1"); resp.Err != nil {
+			t.Errorf("the leader leaves: %v; the one that stays says %v", leaderLeaves, resp.Err)
+		}
+		g.waitVoter(g.restart(down), true, 20*time.Second)
+	}
+}
+
+func TestLeaveIsRejectedWithReasonIfQuorumNeedsServer(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	g.setAutopilot(func(c *state.AutopilotConfig) { c.CleanupDeadServers = false }) // so only the operator takes out who has failed
+	l, down := g.leader(), g.follower()
+	other := g.find(func(n *node) bool { return n != l && n != down })
+	down.up = false
+	start := g.now
+	r := g.requestLeave(other)
+	for _, want := range []string{other.cfg.Name + " cannot leave", "only 1 of the 2", "no quorum", down.cfg.Name + " must be started again, or be removed first"} {
+		if !strings.Contains(r.Err, want) {
+			t.Errorf("the refusal does not say %q: %s", want, r.Err)
+		}
+	}
+	if took := g.now - start; r.OK || took > LeaveTimeout+20*time.Millisecond {
+		t.Errorf("it may leave: %v, after %v", r.OK, took)
+	}
+	if resp := g.put(other, "a", "1"); resp.Err != nil {
+		t.Errorf("it does not go on: %v", resp.Err)
+	}
+}
+
+func TestServerInAMinorityCannotLeave(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	n := g.leader()
+	for _, o := range g.nodes {
+		o.up = o == n
+	}
+	g.advance(2 * time.Second)
+	if r := g.requestLeave(n); r.OK || !strings.Contains(r.Err, state.ErrNoLeader.Error()) {
+		t.Errorf("got %+v", r)
+	}
+}
+
+func TestAllServersLeaveAndRejoin(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	if resp := g.put(g.leader(), "a", "1"); resp.Err != nil {
+		t.Fatal(resp.Err)
+	}
+	order := append([]*node(nil), g.nodes...)
+	for _, n := range order {
+		g.leave(n)
+	}
+	start := g.now
+	for i, n := range order {
+		g.start(i, nil, n.log)
+	}
+	for _, n := range g.nodes {
+		n.Join(g.now, g.nodes[0].cfg.Gossip.Addr)
+		g.drain()
+	}
+	for _, n := range g.nodes {
+		g.waitVoter(n, true, 10*time.Second)
+	}
+	if v, err := g.read(g.nodes[0], "a", state.Consistent); v != "1" || err != nil {
+		t.Errorf("after %v it reads %q, %v", g.now-start, v, err)
+	}
+}
+
+// It hears from no leader any more, and its own log does not say why.
+func TestRemovedServerCanLeave(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	f := g.follower()
+	g.mustApply(g.leader(), RemovePeerCommand(f.cfg.ID, ""))
+	g.advance(5 * time.Second)
+	start := g.now
+	g.leave(f)
+	if took := g.now - start; took > 3*time.Second {
+		t.Errorf("it took %v", took)
+	}
+}
+
+// A removal that is not committed may be undone, and then the others need the server.
+func TestServerStaysWhileItsRemovalIsNotCommitted(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	l, leaver := g.leader(), g.follower()
+	g.waitAllPassing(l)
+	g.find(func(n *node) bool { return n != l && n != leaver }).diskHangs = true
+	g.send(l, RemovePeerCommand(leaver.cfg.ID, ""))
+	g.advance(200 * time.Millisecond)
+	if st := l.Status(); st.Config.Contains(leaver.cfg.ID) || st.Commit >= st.ConfigIndex {
+		t.Fatalf("the members are the %v as of %d, and %d is committed", st.Config, st.ConfigIndex, st.Commit)
+	}
+	if r := g.requestLeave(leaver); r.OK {
+		t.Error("it may leave")
+	}
+}
+
+// The leader reported that this server is out, but the response was delayed, and the
+// server has become a voter again meanwhile.
+func TestLeaveIgnoresResponseOlderThanReadmission(t *testing.T) {
+	g := newGroup(t, 3, expecting(3))
+	g.leader()
+	g.advance(time.Second)
+	f := g.follower()
+	f.leaving = &leaveState{
+		giveUpAt: g.now + LeaveTimeout, configIndex: f.raft.ConfigIndex() - 1, command: &write{stage: done},
+		response: Response{Result: state.Result{OK: true, Data: appendHealth(nil, Health{})}},
+	}
+	if f.advanceLeave(g.now); f.leaving == nil || f.leaving.command == nil {
+		t.Error("a voter ends its withdrawal instead of asking again")
+	}
+}

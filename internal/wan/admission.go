@@ -1,0 +1,83 @@
+package wan
+
+import (
+	"fmt"
+	"strings"
+
+	"praetor/internal/roster"
+	"praetor/raft"
+	"praetor/swim"
+)
+
+// CheckAdmission returns an error if newcomers must not enter the WAN pool because their
+// datacenter's name belongs to another cluster. It is a [swim.Config] Refuse.
+//
+// The first newcomer is the one that asks. The others make its join fail only if it
+// would unite two running clusters of one name. Otherwise the pool drops them one by
+// one, so a stranger in the pool of a third datacenter cannot lock out the real cluster.
+func (d *Directory) CheckAdmission(newMembers, members []swim.Member) (err error) {
+	for i, n := range newMembers {
+		a := roster.AgentOf(n)
+		c := d.datacenters[strings.ToLower(a.Datacenter)]
+		holder := findRivalMember(a, members)
+		var cause error
+		switch {
+		case d.isLocal(a.Datacenter):
+			if a.Cluster == 0 || d.Self.Cluster == 0 || a.Cluster == d.Self.Cluster {
+				continue
+			}
+			cause, holder = &NameTakenError{d.localDC, d.localDC, d.Self.Cluster, a.Cluster}, nil
+			if i > 0 && c.Cluster != d.Self.Cluster {
+				d.rejection = &NameTakenError{d.localDC, roster.AgentOf(newMembers[0]).Datacenter, a.Cluster, d.Self.Cluster}
+			}
+		case !a.HasClusterTag: // a server of the first release
+			continue
+		case c != nil && c.Cluster != 0 && a.Cluster == 0:
+			cause, holder = fmt.Errorf("it may enter once it belongs to the cluster of datacenter %q", c.Name), nil
+		case c != nil && c.Cluster != 0:
+			cause = d.CheckCaller(a.Datacenter, a.Cluster)
+		case holder != nil && a.Cluster != 0:
+			cause = &NameTakenError{a.Datacenter, d.localDC, roster.AgentOf(*holder).Cluster, a.Cluster}
+		}
+		if cause == nil {
+			continue
+		}
+		d.newCandidate = d.addSighting(peerOf(n), false) || d.newCandidate
+		if err == nil && holder != nil {
+			err = fmt.Errorf("%s at %v is refused while %s at %v is a member: %w", n.Name, n.Addr, holder.Name, holder.Addr, cause)
+		} else if i == 0 {
+			err = fmt.Errorf("%s at %v is refused: %w", n.Name, n.Addr, cause)
+		}
+	}
+	return err
+}
+
+// A NameTakenError says that a datacenter's name belongs to another cluster.
+type NameTakenError struct {
+	Datacenter       string
+	In               string // the datacenter that says so
+	Holder, Claimant raft.ClusterID
+}
+
+// Error says what to do about a copied configuration and about a rebuilt datacenter.
+func (e *NameTakenError) Error() string {
+	return fmt.Sprintf("two clusters are called %q: in %s the name belongs to cluster %x, not to cluster %x. "+
+		"Start the second one with another -datacenter; if it replaces the first, stop the old servers and run 'praetor operator datacenter accept %s' in another datacenter",
+		e.Datacenter, e.In, uint64(e.Holder), uint64(e.Claimant), e.Datacenter)
+}
+
+// findRivalMember returns a live member of a's datacenter that belongs to another cluster. It
+// returns nil if there is none, or if also a's own cluster has a live member.
+func findRivalMember(a roster.Agent, members []swim.Member) (found *swim.Member) {
+	for i, m := range members {
+		b := roster.AgentOf(m)
+		switch {
+		case !m.State.Live() || b.Cluster == 0 || !strings.EqualFold(a.Datacenter, b.Datacenter):
+		case b.Cluster == a.Cluster:
+			return nil
+		default:
+			found = &members[i]
+		}
+	}
+	return found
+}

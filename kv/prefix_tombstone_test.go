@@ -1,0 +1,179 @@
+package kv
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"praetor/internal/dev/testdepth"
+	"praetor/internal/lib/radix"
+)
+
+// replicaPair are two replicas of one log. One makes a cut of every possible
+// deletion, the other makes none.
+type replicaPair [2]*State
+
+// each runs f for both replicas.
+func (p *replicaPair) each(t *testing.T, f func(i int)) {
+	t.Helper()
+	defer func(n int) { minPrefixTombstoneKeys = n }(minPrefixTombstoneKeys)
+	for i := range p {
+		minPrefixTombstoneKeys = []int{1, math.MaxInt}[i]
+		f(i)
+	}
+}
+
+// A cut and a tombstone for each of its keys must have the same effect on
+// snapshots, on every answer and index, and on waiters.
+func TestPrefixTombstoneMatchesPerKeyTombstones(t *testing.T) {
+	rng := rand.New(rand.NewPCG(12, 12))
+	p := replicaPair{New(), New()}
+	peak, total, tidied := 0, 0, 0
+	commands := testdepth.Pick(1200, 3600, 12_000)
+	for index := uint64(1); index <= uint64(commands); {
+		var batch []Command
+		for range 1 + rng.IntN(3) {
+			c := randomLockCommand(rng, index, p[0])
+			switch rng.IntN(20) {
+			default:
+				c = randomCommand(rng, index, p[0])
+			case 0:
+				c = Command{Op: OpDeleteTree, Key: "k"} // locked keys
+			case 1, 2, 3, 4, 5, 6, 7, 8, 9:
+			}
+			batch = append(batch, c)
+		}
+		prefix := randomKey(rng)
+		prefix = prefix[:rng.IntN(len(prefix)+1)]
+		var fired [2][]bool
+		p.each(t, func(i int) {
+			if index%50 == 0 {
+				p[i] = reload(t, p[i])
+			}
+			var waiters []*radix.Waiter
+			newWaiter := func() *radix.Waiter {
+				waiters = append(waiters, radix.NewWaiter(nil))
+				return waiters[len(waiters)-1]
+			}
+			for _, a := range words {
+				p[i].List(a, newWaiter())
+				for _, b := range words {
+					p[i].Get(a+"/"+b, newWaiter())
+				}
+			}
+			txn := p[i].Txn()
+			for n, c := range batch {
+				txn.Apply(index+uint64(n), c)
+			}
+			p[i] = txn.Commit()
+			for !txn.NotifySome(1) {
+			}
+			for _, w := range waiters {
+				fired[i] = append(fired[i], w.Fired())
+				w.Stop()
+			}
+			p[i].check(t)
+		})
+		if d := cmp.Diff(fired[1], fired[0]); d != "" {
+			t.Fatalf("%d: %+v wakes others\n%s", index, batch, d)
+		}
+		index += uint64(len(batch))
+		compareReplicas(t, index, p, prefix, index-rng.Uint64N(min(index, 60)))
+
+		total += len(p[0].deleted.prefixes)
+		if len(p[1].deleted.prefixes) > 0 {
+			t.Fatal("the second replica makes cuts, too")
+		}
+		peak = max(peak, len(p[0].deleted.prefixes))
+		if p[0].Untidy() && rng.IntN(3) == 0 {
+			p[0] = p[0].Tidy(1 + rng.IntN(3))
+			tidied++
+		}
+	}
+	if peak < 5 || total < commands/12 || tidied < commands/24 {
+		t.Errorf("at most %d cuts at once, %d in all States, tidied %d times: the test says little", peak, total, tidied)
+	}
+}
+
+// compareReplicas fails the test if the replicas give different answers.
+func compareReplicas(t *testing.T, index uint64, p replicaPair, prefix string, since uint64) {
+	t.Helper()
+	var saved [2]bytes.Buffer
+	var results [2]string
+	for i, s := range p {
+		if err := s.Save(&saved[i]); err != nil {
+			t.Fatal(err)
+		}
+		changes, changesIndex := s.Changes(prefix, since, nil)
+		_, prefixIndex := s.List(prefix, nil)
+		_, keyIndex := s.Get(prefix, nil)
+		results[i] = fmt.Sprintf("%+v at %d\nindex of prefix %d, of key %d\n%d tombstones\nheld: %q %q",
+			changes.Deleted, changesIndex, prefixIndex, keyIndex, s.Tombstones(), s.Held("s1"), s.Held("s2"))
+	}
+	if d := cmp.Diff(results[1], results[0]); d != "" || !bytes.Equal(saved[0].Bytes(), saved[1].Bytes()) {
+		t.Fatalf("%d: %q since %d; what is saved is the same: %v\n%s", index, prefix, since, bytes.Equal(saved[0].Bytes(), saved[1].Bytes()), d)
+	}
+}
+
+// After maxPrefixTombstones large deletions, the next ones leave tombstones, because every
+// lookup visits each cut.
+func TestPrefixTombstonesAreLimited(t *testing.T) {
+	p := replicaPair{New(), New()}
+	p.each(t, func(i int) {
+		txn, index := p[i].Txn(), uint64(0)
+		for n := range maxPrefixTombstones + 3 {
+			for _, op := range []Op{OpSet, OpDeleteTree} {
+				index++
+				txn.Apply(index, Command{Op: op, Key: fmt.Sprint("a/", n)})
+			}
+		}
+		p[i] = txn.Commit()
+	})
+	if n := len(p[0].deleted.prefixes); n != maxPrefixTombstones || p[0].Hash() != p[1].Hash() {
+		t.Errorf("%d cuts, at most %d are allowed; the same state: %v", n, maxPrefixTombstones, p[0].Hash() == p[1].Hash())
+	}
+}
+
+// If all keys of a cut exist again, there is nothing to forget.
+func TestReapingEmptyPrefixTombstoneKeepsFloor(t *testing.T) {
+	p := replicaPair{New(), New()}
+	p.each(t, func(i int) {
+		txn := p[i].Txn()
+		for n, c := range []Command{{Op: OpSet, Key: "a"}, {Op: OpDeleteTree}, {Op: OpSet, Key: "a"}, {Op: OpReap, CAS: 2}} {
+			txn.Apply(uint64(n+1), c)
+		}
+		p[i] = txn.Commit()
+		if _, index := p[i].Get("b", nil); index != 0 {
+			t.Errorf("replica %d: the index of a key that never was is %d", i, index)
+		}
+	})
+}
+
+func TestTidyFreesDeletedEntries(t *testing.T) {
+	p := replicaPair{New(), New()}
+	p.each(t, func(i int) {
+		txn := p[i].Txn()
+		for n := range 10 {
+			txn.Apply(uint64(n+1), Command{Op: OpSet, Key: fmt.Sprint("a/", n), Value: []byte("large")})
+		}
+		txn.Apply(11, Command{Op: OpDeleteTree, Key: "a/"})
+		txn.Apply(12, Command{Op: OpSet, Key: "a/3"})
+		p[i] = txn.Commit()
+	})
+	s, calls := p[0], 0
+	for ; s.Untidy(); calls++ {
+		s = s.Tidy(4)
+	}
+	for key, e := range s.deleted.prefixes[0].keys.All("", nil) {
+		if e != nil {
+			t.Errorf("the entry of %q is still there", key)
+		}
+	}
+	if n := s.Tombstones(); n != 9 || calls != 3 {
+		t.Errorf("%d tombstones are left after %d turns, want 9 after 3", n, calls)
+	}
+}

@@ -1,0 +1,377 @@
+package wal_test
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"praetor/internal/dev/testdepth"
+	"praetor/raft"
+	"praetor/raft/wal"
+	"praetor/sim/disk"
+)
+
+// populatedLog returns a log with two sealed segments, a last segment that has synced
+// records and was not closed, and two snapshots. The log can also start from
+// the older one.
+func populatedLog(t testing.TB) *rig {
+	r := newRig(t, 512)
+	r.open()
+	hard := raft.HardState{Cluster: 9, Term: 4, Vote: "n1"}
+	r.must(r.append(raft.Write{Hard: &hard, Entries: entries(1, 4, 4)}))
+	r.must(r.sync())
+	r.must(r.save(2))
+	for i := raft.Index(5); i < 17; i++ {
+		r.must(r.append(raft.Write{Entries: entries(i, 1, 4)}))
+		r.must(r.sync())
+	}
+	r.must(r.save(12))
+	r.must(r.append(raft.Write{Entries: entries(17, 2, 4)}))
+	r.must(r.sync())
+	return r
+}
+
+// latestSnapshot is the newest snapshot of that log.
+const latestSnapshot = "snap-00000000000000000012-0000000004.snap"
+
+// reopen opens a log of the files.
+func reopen(t testing.TB, files map[string][]byte) (*wal.WAL, raft.Stored, error) {
+	t.Helper()
+	d := diskOf(t, files)
+	effects := 0
+	d.Trace = func(disk.Op) { effects++ }
+	w, stored, err := wal.Open(d, wal.Options{SegmentSize: 512})
+	if err != nil && effects > 0 {
+		t.Errorf("refused, but %d operations changed the disk: %v", effects, err)
+	}
+	return w, stored, err
+}
+
+// checkCorrupt checks that err names the file and an offset up to the given one.
+func checkCorrupt(t testing.TB, err error, file string, offset int64) {
+	t.Helper()
+	var c *wal.CorruptError
+	if !errors.As(err, &c) || c.File != file || c.Offset > offset {
+		t.Errorf("damage of %s at %d: got %v", file, offset, err)
+	}
+}
+
+// usedLen returns how many bytes of a file are before the zeros at its end.
+func usedLen(b []byte) int { return len(bytes.TrimRight(b, "\x00")) }
+
+// Flip every bit of every file, one at a time. Nothing that was synced may be
+// missing or different afterwards: Open reports the damage, or it has no
+// effect, because the bit is not used or the log can replace it.
+func TestBitFlipIsNeverMistakenForTornWrite(t *testing.T) {
+	testdepth.SkipIfShort(t, "it flips every bit of the log")
+	r := populatedLog(t)
+	files := r.files()
+	reported, harmless := 0, make(map[string]int)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		for i := range files[name][:usedLen(files[name])] {
+			for bit := range 8 {
+				files[name][i] ^= 1 << bit
+				_, stored, err := reopen(t, files)
+				files[name][i] ^= 1 << bit
+				if err != nil {
+					checkCorrupt(t, err, name, int64(i))
+					reported++
+					continue
+				}
+				harmless[name[:4]]++
+				if !sameState(stored, r.model.current) && !sameWithOlderSnapshot(stored, r.model.current) {
+					t.Fatalf("bit %d of byte %d of %s: recovered\n%s\nnot\n%s", bit, i, name, describe(stored), describe(r.model.current))
+				}
+			}
+		}
+	}
+	t.Logf("%d flips named, harmless: %v", reported, harmless)
+}
+
+// sameWithOlderSnapshot reports whether got equals want, except that it has the older
+// snapshot and all entries after it.
+func sameWithOlderSnapshot(got, want raft.Stored) bool {
+	if got.Snapshot.Index != 2 {
+		return false
+	}
+	got.Snapshot = want.Snapshot
+	return sameState(got, want) && got.Entries[0].Index <= 3
+}
+
+// Open clears or reports a bit that flips after the end of the log.
+func TestBitFlipAfterEndLosesNothing(t *testing.T) {
+	r := populatedLog(t)
+	files := r.files()
+	name := segments(files)[len(segments(files))-1]
+	for i := usedLen(files[name]); i < len(files[name]); i++ {
+		files[name][i] ^= 4
+		_, stored, err := reopen(t, files)
+		files[name][i] ^= 4
+		if err != nil {
+			checkCorrupt(t, err, name, int64(i))
+		} else if !sameState(stored, r.model.current) {
+			t.Fatalf("byte %d: recovered %s", i, describe(stored))
+		}
+	}
+}
+
+// segments returns the names of the segments, oldest first.
+func segments(files map[string][]byte) []string {
+	var out []string
+	for name := range files {
+		if strings.HasSuffix(name, ".wal") {
+			out = append(out, name)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// Open reports a snapshot that is cut short, and a sealed segment that is
+// shorter than its successor says. For the last segment, see
+// TestTruncatedLastSegmentKeepsCompleteRecords.
+func TestATruncatedFileIsReported(t *testing.T) {
+	r := populatedLog(t)
+	files := r.files()
+	names := segments(files)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if name == names[len(names)-1] {
+			continue
+		}
+		original := files[name]
+		for n := range original {
+			files[name] = original[:n]
+			_, stored, err := reopen(t, files)
+			mustFail := strings.HasSuffix(name, ".wal") && n < aligned(usedLen(original))-sealSize
+			switch {
+			case err != nil:
+				checkCorrupt(t, err, name, int64(n))
+			case mustFail || !sameState(stored, r.model.current) && !sameWithOlderSnapshot(stored, r.model.current):
+				t.Fatalf("%s cut to %d bytes: recovered %s", name, n, describe(stored))
+			}
+		}
+		files[name] = original
+	}
+}
+
+// sealSize is the size of the record that ends a sealed segment.
+const sealSize = 64
+
+func TestAMissingFileIsReported(t *testing.T) {
+	r := populatedLog(t)
+	names := segments(r.files())
+	if len(names) < 3 {
+		t.Fatalf("only %d segments", len(names))
+	}
+	newest := len(names) - 1
+	for _, c := range []struct {
+		missing  []string
+		wantFile string
+		reason   string
+	}{
+		{names[:newest], names[newest], "log begins at index"},
+		{names[1:2], names[2], "segment 2, which stands before it, is missing"},
+		{names[newest:], names[newest-1], "which is missing"},
+		{[]string{latestSnapshot}, latestSnapshot, "the log's snapshot is missing"},
+	} {
+		files := r.files()
+		for _, name := range c.missing {
+			delete(files, name)
+		}
+		_, _, err := reopen(t, files)
+		checkCorrupt(t, err, c.wantFile, 1<<30)
+		if err == nil || !strings.Contains(err.Error(), c.reason) {
+			t.Errorf("without %s: got %v, want %q", c.missing, err, c.reason)
+		}
+	}
+}
+
+func TestSnapshotsWithoutLogAreRejected(t *testing.T) {
+	files := populatedLog(t).files()
+	for _, name := range segments(files) {
+		delete(files, name)
+	}
+	_, _, err := reopen(t, files)
+	checkCorrupt(t, err, latestSnapshot, 0)
+}
+
+// If the newest synced batch turns to zeros, this looks like a crash; see the
+// case after rule 5 in the package comment. As soon as anything was written
+// after the batch, Open reports it.
+func TestZerosAreReportedExceptInTheNewestBatch(t *testing.T) {
+	openZeroed := func(r *rig, offset, n int) (raft.Stored, error) {
+		files := r.files()
+		names := segments(files)
+		b := files[names[len(names)-1]]
+		copy(b[offset:offset+n], make([]byte, n))
+		w, stored, err := reopen(t, files)
+		if err == nil && len(w.Repairs()) == 0 {
+			t.Error("cut without a word")
+		}
+		return stored, err
+	}
+	setup := func() (*rig, int) { // and where the newest record begins
+		r := newRig(t, 4096)
+		r.open()
+		r.must(r.append(raft.Write{Entries: entries(1, 3, 1)}))
+		r.must(r.sync())
+		offset := r.endOffset()
+		r.must(r.append(raft.Write{Entries: entries(4, 3, 1)}))
+		r.must(r.sync())
+		return r, offset
+	}
+	r, offset := setup()
+	stored, err := openZeroed(r, offset+64, 64) // the record's end; the rest is there
+	if err != nil || lastIndex(stored) != 3 {
+		t.Errorf("newest batch: got %s, %v; want it cut", describe(stored), err)
+	}
+	r, offset = setup()
+	r.must(r.append(raft.Write{Entries: entries(7, 1, 1)})) // not even synced
+	_, err = openZeroed(r, offset, 96)
+	var c *wal.CorruptError
+	if !errors.As(err, &c) || c.Offset != int64(offset) || !strings.Contains(c.Reason, "was written after it was durable") {
+		t.Errorf("batch before the newest: got %v", err)
+	}
+	r, offset = setup()
+	r.must(r.wal.Close())
+	if _, err = openZeroed(r, offset, 96); !errors.As(err, &c) {
+		t.Errorf("newest batch of a log that was closed: got %v", err)
+	}
+}
+
+// endOffset returns where the last segment's records end.
+func (r *rig) endOffset() int {
+	files := r.files()
+	names := segments(files)
+	return aligned(usedLen(files[names[len(names)-1]]))
+}
+
+func TestCorruptSnapshotFallsBackToPrevious(t *testing.T) {
+	r := populatedLog(t)
+	files := r.files()
+	files[latestSnapshot][len(files[latestSnapshot])-20] ^= 1
+	r.disk = diskOf(t, files)
+	w, stored, err := wal.Open(r.disk, wal.Options{SegmentSize: 512})
+	if err != nil || !sameWithOlderSnapshot(stored, r.model.current) {
+		t.Fatal(describe(stored), err)
+	}
+	if repairs := w.Repairs(); len(repairs) != 2 || repairs[0].File != latestSnapshot || !strings.Contains(repairs[0].What, "went back to the snapshot up to 2") {
+		t.Errorf("repairs: %v", repairs)
+	}
+	// The log stays with it, and the next snapshot may equal the damaged one.
+	r.model.current.Snapshot = stored.Snapshot
+	r.model.markDurable()
+	r.loseUnsynced()
+	r.open()
+	r.must(r.save(12))
+	r.loseUnsynced()
+	r.open()
+}
+
+func TestCorruptSnapshotWithoutFallbackIsReported(t *testing.T) {
+	r := populatedLog(t)
+	r.must(r.wal.Compact(13)) // the older snapshot ends at 2; entries 3 and on are gone
+	files := r.files()
+	files[latestSnapshot][len(files[latestSnapshot])-20] ^= 1
+	_, _, err := reopen(t, files)
+	checkCorrupt(t, err, latestSnapshot, int64(len(files[latestSnapshot])-20))
+}
+
+// The base of a segment summarizes the previous ones. Open checks that they
+// agree, although damage that passes the checksums is unlikely.
+func TestInconsistentBaseIsRejected(t *testing.T) {
+	r := newRig(t, 512)
+	r.open()
+	for i := raft.Index(1); i < 3; i++ {
+		r.must(r.append(raft.Write{Entries: batch(i, 1)}))
+	}
+	files := r.files()
+	names := segments(files)
+	if len(names) != 2 {
+		t.Fatalf("%d segments", len(names))
+	}
+	files[names[1]][64] = 5 // the cluster
+	wal.FixChecksums(files[names[1]])
+	_, _, err := reopen(t, files)
+	checkCorrupt(t, err, names[1], 32)
+}
+
+// A segment with the same number and size may come from a backup: each of its
+// records is valid, but its successor does not follow it.
+func TestSegmentFromAnotherLogIsRejected(t *testing.T) {
+	buildLog := func(term raft.Term) map[string][]byte {
+		r := newRig(t, 512)
+		r.open()
+		for i := raft.Index(1); i < 9; i++ {
+			r.must(r.append(raft.Write{Entries: entries(i, 1, term)}))
+		}
+		return r.files()
+	}
+	files, other := buildLog(1), buildLog(2)
+	names := segments(files)
+	files[names[0]] = other[names[0]]
+	_, _, err := reopen(t, files)
+	checkCorrupt(t, err, names[1], 0)
+}
+
+func TestOversizedSegmentHeaderIsRejected(t *testing.T) {
+	files := populatedLog(t).files()
+	name := segments(files)[0]
+	files[name][16] = 0x7f // the first byte of its size
+	wal.FixChecksums(files[name])
+	_, _, err := reopen(t, files)
+	checkCorrupt(t, err, name, 0)
+}
+
+func TestEmptySegmentIsRejectedAndTempSegmentIsRemoved(t *testing.T) {
+	r := populatedLog(t)
+	files := r.files()
+	files["log-0000000009-00000000000000000019.wal.tmp"] = nil
+	w, stored, err := reopen(t, files)
+	if err != nil || !sameState(stored, r.model.current) || len(w.Repairs()) != 1 {
+		t.Errorf("unfinished: got %s, %v, repairs %v", describe(stored), err, w.Repairs())
+	}
+	// A segment gets its name only when it is complete.
+	names := segments(files)
+	files[names[len(names)-1]] = nil
+	_, _, err = reopen(t, files)
+	checkCorrupt(t, err, names[len(names)-1], 0)
+}
+
+// A user who goes back to an older version must not be told that the log is
+// damaged, or to wipe it.
+func TestNewerFormatIsNotReportedAsCorrupt(t *testing.T) {
+	for name, change := range map[string]func(files map[string][]byte){
+		"a segment": func(files map[string][]byte) {
+			name := segments(files)[0]
+			files[name] = withVersion(files[name], 2)
+		},
+		"a kind of record": func(files map[string][]byte) {
+			b := files[segments(files)[0]]
+			b[32+64+7] = 99 // behind the segment's header and the first record
+			wal.FixChecksums(b)
+		},
+		"a snapshot": func(files map[string][]byte) {
+			for name, b := range files {
+				if strings.HasSuffix(name, ".snap") {
+					b[7] = 2
+					wal.FixSnapshotChecksums(b)
+				}
+			}
+		},
+	} {
+		r := newRig(t, 4096)
+		r.open()
+		r.must(r.append(raft.Write{Entries: entries(1, 4, 4)}))
+		r.must(r.save(2))
+		files := r.files()
+		change(files)
+		_, _, err := reopen(t, files)
+		if !errors.Is(err, wal.ErrNewer) || strings.Contains(err.Error(), "wipe") {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+}

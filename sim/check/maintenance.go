@@ -1,0 +1,140 @@
+package check
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"praetor/catalog"
+	"praetor/internal/roster"
+	"praetor/internal/server"
+	"praetor/internal/state"
+	"praetor/raft"
+	"praetor/sim/history"
+	"praetor/swim"
+)
+
+var (
+	ruleVotersConverge = NewRule("the voters become the servers that run", "Consul, autopilot",
+		"A server that runs gets a vote, at its present address and after it has been stable for a while; one that has left has none.")
+	ruleCompacts = NewRule("a server takes its snapshots", "raft 7",
+		"A server takes a snapshot when enough entries have gathered, also after one has failed.")
+	ruleServes = NewRule("a healthy cluster refuses nothing", "praetor, answers to clients",
+		"While a server has the same leader and nothing fails, no request waits there until its time is up.")
+)
+
+// maintenance checks the work that servers do without being asked.
+type maintenance struct {
+	World
+	disks  *disks
+	agents perAgent[maintenanceState]
+}
+
+// maintenanceState is what one server has done lately.
+type maintenanceState struct {
+	snapshot uint64 // the index of the last one that it began, or at which it started
+	term     raft.Term
+	leader   raft.NodeID
+	since    time.Duration                 // it has had that leader
+	learners map[raft.NodeID]time.Duration // as a leader: since when each has been one, by its clock
+	config   raft.Index
+}
+
+// Started notes the server's snapshot.
+func (c *maintenance) Started(a Agent, stored raft.Stored, _ *state.View) {
+	c.agents.of(a).snapshot = uint64(stored.Snapshot.Index)
+}
+
+// Saves notes a snapshot.
+func (c *maintenance) Saves(a Agent, t *server.SnapshotTask) { c.agents.of(a).snapshot = t.View.Index }
+
+// After notes the leader, and judges that a learner gets a vote. With fewer than three
+// voters it need not wait.
+func (c *maintenance) After(a Agent, st *server.Status) {
+	k := c.agents.of(a)
+	if st.Term != k.term || st.Leader != k.leader {
+		*k = maintenanceState{snapshot: k.snapshot, term: st.Term, leader: st.Leader, since: c.Now(), learners: map[raft.NodeID]time.Duration{}}
+	}
+	if !st.Leading || st.ConfigIndex == k.config {
+		return
+	}
+	k.config = st.ConfigIndex
+	for _, p := range st.Config.Voters {
+		since, wasLearner := k.learners[p.ID]
+		if wait := a.Server().View().AutopilotConfig().ServerStabilizationTime; wasLearner && len(st.Config.Voters) > 3 && a.Now()-since < wait {
+			c.Fail(ruleVotersConverge, []string{a.Host().Name(), string(p.ID)}, "%s gets a vote after %v, and not %v", p.ID, a.Now()-since, wait)
+		}
+		delete(k.learners, p.ID)
+	}
+	for _, p := range st.Config.Learners {
+		if _, wasLearner := k.learners[p.ID]; !wasLearner {
+			k.learners[p.ID] = a.Now()
+		}
+	}
+}
+
+// boundServe is how long a server may take to reach its leader again after a fault.
+const boundServe = 5 * time.Second
+
+// Answered judges a write that no leader has taken.
+func (c *maintenance) Answered(op *history.Op, a Agent) {
+	if a == nil || a.Server() == nil || op.Datacenter != "" || !errors.Is(op.Err, state.ErrNoLeader) {
+		return
+	}
+	k := c.agents.of(a)
+	if stableFor := c.Now() - max(k.since, c.Disturbed()); k.leader != "" && stableFor > boundServe && c.Clear() && a.Host().Well(op.Begin) {
+		c.Fail(ruleServes, hostNames(a.Host()), "%v, though %s has led for %v without a fault", op, k.leader, stableFor)
+	}
+}
+
+// Quiet looks at the snapshots of all servers, and at the voters of the leaders.
+func (c *maintenance) Quiet() {
+	for _, a := range servers(c) {
+		h, st := a.Host(), a.Server().Status()
+		last := max(c.agents.of(a).snapshot, uint64(c.disks.agent(a).written.base))
+		if every := uint64(h.SnapshotEvery()); every > 0 && st.Applied > last+2*every+2 && a.Server().View().Backup == nil && !c.Early(ruleCompacts, BoundLeader) {
+			c.Fail(ruleCompacts, hostNames(h), "%s has applied %d, and took its last snapshot at %d", h.Name(), raft.Index(st.Applied), raft.Index(last))
+		}
+		if st.Leading {
+			c.checkVoters(a, st)
+		}
+	}
+}
+
+func (c *maintenance) checkVoters(leader Agent, st *server.Status) {
+	for _, h := range c.Hosts() {
+		m, known := leader.Member(h.Name())
+		p, member := st.Config.Peer(h.ID())
+		problem := ""
+		switch a := h.Agent(); {
+		case h.Group() != leader.Host().Group() || !known || m.ID != string(h.ID()):
+		case member && m.State.Gone():
+			problem = "has left"
+		case a == nil || a.Server() == nil || m.State != swim.Alive || h.Demoted() || c.disks.cluster(a) != 0 && c.disks.cluster(a) != st.Cluster:
+		case !st.Config.IsVoter(h.ID()):
+			problem = "runs"
+		case p.Addr != roster.AgentOf(m).Addr.String():
+			problem = "is at " + m.Addr.Addr().String()
+		case !slices.ContainsFunc(first(leader.Server().View().Catalog.Instances(catalog.ServersService, nil)), func(i catalog.Instance) bool { return i.Node.Node == h.Name() }):
+			problem = "is no instance of the service consul"
+		}
+		if problem != "" && !c.Early(ruleVotersConverge, BoundCatalog) {
+			c.Fail(ruleVotersConverge, hostNames(leader.Host(), h), "%s %s, and the members are the %s", h.Name(), problem, st.Config)
+		}
+	}
+}
+
+func first[A, B any](a A, _ B) A { return a }
+
+// checkRemoved checks that a server that may go is out of the committed configuration, or
+// the only one in it.
+func (c *log) checkRemoved(a Agent) {
+	for _, e := range slices.Backward(*c.clusters.of(c.disks.cluster(a))) {
+		if config, err := raft.DecodeConfiguration(e.Data); e.Kind == raft.EntryConfig && err == nil {
+			if config.IsVoter(a.Host().ID()) && len(config.Voters) > 1 {
+				c.Fail(ruleVotersConverge, hostNames(a.Host()), "%s is told that it is out, and the members are the %s", a.Host().Name(), config)
+			}
+			return
+		}
+	}
+}

@@ -1,0 +1,154 @@
+package scenario
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"praetor/internal/lib/spelling"
+)
+
+// Trap is a parsed "when": the conditions, which must be met one after the
+// other, and the step that then runs. A trap without conditions waits for a time.
+type Trap struct {
+	Conditions []Condition
+	Delay      time.Duration // between the last condition, or the start of the run, and the step
+	Step       Step
+}
+
+// Condition is one event that a trap waits for.
+type Condition struct {
+	Who  string // a host's name, "any", or "it": the host that met the condition before
+	Kind Kind
+	Text string // the text that it must say
+	Min  uint64 // the lowest index that counts
+	Nth  int    // it must happen so many times, at least 1
+}
+
+// parseTrigger reads the text of a "when".
+func (st Step) parseTrigger() (*Trap, error) {
+	_, text, _ := strings.Cut(st.Text, "when ")
+	parts := splitUnquoted(text, ':')
+	head, body := parts[0], strings.TrimSpace(strings.TrimPrefix(text, parts[0]+":"))
+	if len(parts) == 1 {
+		if st.Args[1] != KindNames[Says] || len(st.Args) < 4 {
+			return nil, fmt.Errorf("it is: %s", whenUsage)
+		}
+		head = fmt.Sprintf(`%s says "%s"`, st.Args[0], st.Args[2])
+		body = strings.Join(st.Args[3:], " ")
+	}
+	words, err := splitWords(body)
+	if err != nil || len(words) == 0 {
+		return nil, fmt.Errorf("there is no step after the colon")
+	}
+	t := &Trap{}
+	if t.Step, err = (Step{Line: st.Line, Text: body}).parse(words); err != nil {
+		return nil, err
+	}
+	if t.Step.Verb == "when" || t.Step.Waits() && t.Step.Named["nowait"] != "1" {
+		return nil, fmt.Errorf("%s cannot be done by a trap", t.Step.Verb)
+	}
+	if at, err := time.ParseDuration(head); err == nil && at >= 0 {
+		t.Delay = at
+		return t, nil
+	}
+	return t, t.parseConditions(splitUnquoted(head, ','))
+}
+
+func (t *Trap) parseConditions(clauses []string) error {
+	for i, clause := range clauses {
+		words, err := splitWords(clause)
+		if err != nil {
+			return err
+		}
+		if len(words) > 0 && words[0] == "after" {
+			words = words[1:]
+			if len(words) == 1 && i > 0 && i == len(clauses)-1 {
+				t.Delay, err = time.ParseDuration(words[0])
+				return err
+			}
+		}
+		c, err := parseCondition(words)
+		if err != nil {
+			return fmt.Errorf("%q: %w", strings.TrimSpace(clause), err)
+		}
+		t.Conditions = append(t.Conditions, c)
+	}
+	return nil
+}
+
+// parseCondition reads WHO KIND [ARGUMENT] [#N].
+func parseCondition(words []string) (c Condition, err error) {
+	c.Nth = 1
+	if n := len(words) - 1; n > 1 && strings.HasPrefix(words[n], "#") {
+		if c.Nth, err = strconv.Atoi(words[n][1:]); err != nil || c.Nth < 1 {
+			return c, fmt.Errorf("%s is not a number from #1", words[n])
+		}
+		words = words[:n]
+	}
+	if len(words) < 2 || len(words) > 3 {
+		return c, fmt.Errorf("it is: %s", whenUsage)
+	}
+	kind := slices.Index(KindNames[:], words[1])
+	if kind < 0 {
+		return c, fmt.Errorf("a server never %q%s", words[1], spelling.DidYouMean(words[1], KindNames[:], nil))
+	}
+	c.Who, c.Kind = words[0], Kind(kind)
+	switch {
+	case c.Kind == Says && len(words) == 3:
+		c.Text = words[2]
+	case c.Kind == Says:
+		return c, fmt.Errorf("what does it say?")
+	case len(words) == 3 && c.Kind < Truncates:
+		return c, fmt.Errorf("%s takes no number", words[1])
+	case len(words) == 3:
+		c.Min, err = strconv.ParseUint(words[2], 10, 64)
+	}
+	return c, err
+}
+
+// splitUnquoted splits a text at each sign that is followed by a space and not
+// between double quotes.
+func splitUnquoted(text string, sep byte) []string {
+	var parts []string
+	quoted, from := false, 0
+	for i := range len(text) {
+		switch {
+		case text[i] == '"':
+			quoted = !quoted
+		case text[i] == sep && !quoted && (i+1 == len(text) || text[i+1] == ' '):
+			parts = append(parts, text[from:i])
+			from = i + 1
+		}
+	}
+	return append(parts, text[from:])
+}
+
+// Kind is a kind of event of a server that a scenario can wait for.
+type Kind uint8
+
+const (
+	Says Kind = iota // a line of its trace
+	Starts
+	Crashes   // its power fails
+	Stops     // its process ends
+	Stands    // for election, in a term
+	Votes     // for another server, in a term
+	Leads     // a term
+	Yields    // its leadership in a term
+	Follows   // a leader
+	Truncates // its log, from an index
+	Appends   // to its log, up to an index
+	Commits   // its log, up to an index
+	Applies   // its log, up to an index
+	Snapshots // its state, or restores the leader's, at an index
+)
+
+// KindNames are the words for the kinds in a scenario.
+var KindNames = [...]string{
+	Says: "says", Starts: "starts", Crashes: "crashes", Stops: "stops", Stands: "stands", Votes: "votes",
+	Leads: "leads", Yields: "yields", Follows: "follows", Truncates: "truncates",
+	Appends: "appends", Commits: "commits", Applies: "applies", Snapshots: "snapshots",
+}

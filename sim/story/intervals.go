@@ -1,0 +1,109 @@
+package story
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+)
+
+// This file draws what lasts for a while, and only a detailed record tells: that a host
+// stands still, and what the others believe of it.
+
+// A interval is a time in which something is so.
+type interval struct {
+	timeRange
+	class, label string
+}
+
+// intervals follow each other. The last one may not have ended.
+type intervals []interval
+
+const forever = time.Duration(math.MaxInt64)
+
+// end ends all spells at a time, at the latest.
+func (list *intervals) end(at time.Duration) {
+	if n := len(*list); n > 0 {
+		(*list)[n-1].to = min((*list)[n-1].to, at)
+	}
+}
+
+// begin begins a spell, unless it is the present one.
+func (list *intervals) begin(at time.Duration, class, label string) {
+	if list.at(at).label != label {
+		list.end(at)
+		*list = append(*list, interval{timeRange{at, forever}, class, label})
+	}
+}
+
+// at returns the spell of a time, or the zero spell.
+func (list intervals) at(t time.Duration) interval {
+	if i := slices.IndexFunc(list, func(s interval) bool { return s.from <= t && t < s.to }); i >= 0 {
+		return list[i]
+	}
+	return interval{}
+}
+
+// pauses returns when each host stood still.
+func (r *Record) pauses() []intervals {
+	all := make([]intervals, len(r.Hosts))
+	for i := range r.Events {
+		switch e := &r.Events[i]; {
+		case e.Kind == Say && e.About.Label == "pauses":
+			all[e.Host].begin(e.At, "paused", "stands still")
+		case e.Kind == Say && e.About.Label == "goes on", e.Kind == Crash, e.Kind == Stop:
+			all[e.Host].end(e.At)
+		}
+	}
+	return all
+}
+
+// gossipStates returns when each host was suspected or taken for dead, by the latest
+// conclusion of any other host.
+func (r *Record) gossipStates() []intervals {
+	all := make([]intervals, len(r.Hosts))
+	for i := range r.Events {
+		e := &r.Events[i]
+		if e.Kind != Say || e.About.Label == "" {
+			continue
+		}
+		name, verdict, _ := strings.Cut(e.About.Label, " ")
+		if name == "suspects" {
+			name, verdict = verdict, "is suspected"
+		}
+		switch h := slices.Index(r.Hosts, name); {
+		case h < 0:
+		case verdict == "is suspected" && all[h].at(e.At).class != "dead":
+			all[h].begin(e.At, "suspected", "suspected")
+		case verdict == "is dead":
+			all[h].begin(e.At, "dead", "declared dead")
+		case verdict == "is alive", verdict == "left":
+			all[h].end(e.At)
+		}
+	}
+	return all
+}
+
+// drawConditions draws a pause as a strip above the life line, and a belief as one below.
+func (c *canvas) drawConditions() {
+	states := c.record.gossipStates()
+	for lane, h := range c.lanes {
+		c.drawIntervals(c.pauses[h], c.laneY[lane]-intervalHeight-2)
+		c.drawIntervals(states[h], c.laneY[lane]+2)
+	}
+}
+
+const intervalHeight = 17.0
+
+// visible returns the spells of which the picture shows a part.
+func (p *picture) visible(list intervals) intervals {
+	return slices.DeleteFunc(slices.Clone(list), func(s interval) bool { return s.to <= p.from || s.from > p.to })
+}
+
+func (c *canvas) drawIntervals(list intervals, top float64) {
+	for _, s := range c.visible(list) {
+		from, to := c.x(s.from), c.endX(s.to)
+		c.printf(`<rect class="spell %s" x="%.1f" y="%.1f" width="%.1f" height="%.0f"/>`+"\n", s.class, from, top, to-from, intervalHeight)
+		c.captions = append(c.captions, caption{"caption", s.label, from, to, top + 13})
+	}
+}

@@ -1,0 +1,325 @@
+package world
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"praetor/internal/driver/blocking"
+	"praetor/internal/lib/radix"
+	"praetor/internal/local"
+	"praetor/internal/server"
+	"praetor/internal/state"
+	"praetor/kv"
+	"praetor/sim/history"
+)
+
+// startOp carries out an operation of a client through an agent that runs, as the
+// real agent's API does. done is called once, with how it ended.
+func (w *world) startOp(client string, via *host, a history.Ask, done func(*history.Op)) *history.Op {
+	if f, ok := via.proc.registry.servers.(*forwarder); ok {
+		return w.forwardOp(client, f, a, done)
+	}
+	op := &history.Op{Ask: a, Client: client, Via: via.name, Group: via.group, Begin: w.now}
+	if w.requests != nil && client != "client" { // else it is a step already
+		w.logRequest(requestStep(op))
+	}
+	if a.Datacenter != "" && a.Datacenter != via.datacenter() {
+		w.forwardToDatacenter(op, via, done)
+		return op
+	}
+	w.check.Begun(op)
+	w.serveOp(op, via, done)
+	return op
+}
+
+// serveOp lets a server carry out an operation.
+func (w *world) serveOp(op *history.Op, target *host, done func(*history.Op)) {
+	w.recordOpRequest(op, target)
+	if op.Kind.Writes() {
+		w.submit(target, op, done)
+		return
+	}
+	p := target.proc
+	p.read(op.Mode, func(resp server.Response) {
+		if resp.Err != nil {
+			w.finishOp(op, target, history.Reply{Outcome: history.Refused, Err: resp.Err}, done)
+			return
+		}
+		p.watch(op, done)
+	})
+}
+
+// forwardOp carries out an operation through a client agent. It counts from when a
+// server has it.
+func (w *world) forwardOp(client string, f *forwarder, a history.Ask, done func(*history.Op)) *history.Op {
+	h, finished := f.proc.host, false
+	finish := func(op *history.Op) {
+		if !finished {
+			finished = true
+			done(op)
+		}
+	}
+	op := &history.Op{Ask: a, Client: client, Via: h.name, Group: h.group, Begin: w.now}
+	needsLeader := (a.Kind.Writes() || a.Mode != state.Stale) && (a.Datacenter == "" || a.Datacenter == h.datacenter())
+	f.send(request{name: op.Request(), readOnly: !a.Kind.Writes(), needsLeader: needsLeader, wait: a.Wait, data: []byte(a.Value), serve: func(at *process, reply func(any, error)) {
+		w.startOp(client, at.host, a, func(op *history.Op) {
+			finish(op)
+			reply(op.Index, nil)
+		})
+	}}, func(_ []byte, err error) {
+		if err != nil {
+			op.Reply, op.End = history.Reply{Outcome: history.Refused, Err: err}, w.now
+			if !errors.Is(err, errNoServers) && !errors.Is(err, errUnreachable) && !errors.Is(err, state.ErrNoLeader) {
+				op.Outcome = history.Unknown
+			}
+			w.check.Datacenters.Answered(op, f.proc)
+			finish(op)
+		}
+	})
+	return op
+}
+
+// put writes a key through a server that runs. The value must never have been
+// written before. done is called once.
+func (w *world) put(via *host, key, value string, done func(*history.Op)) {
+	w.startOp("client", via, history.Ask{Kind: history.Put, Key: key, Value: value}, done)
+}
+
+// submit makes an attempt at a write.
+func (w *world) submit(via *host, op *history.Op, done func(*history.Op)) {
+	via.proc.submit(op.Command, func(resp server.Response) {
+		r := history.Reply{Outcome: outcomeOf(op.Kind, resp), Index: resp.Result.Index, Err: resp.Err}
+		if op.Kind == history.Txn && r.Outcome == history.Acked {
+			out, _ := state.DecodeOutcome(resp.Result.Data) // one that is damaged has no results
+			w.check.Transactions.Wrote(op, out.Results, r.Index)
+		}
+		w.finishOp(op, via, r, done)
+	})
+}
+
+// finishOp ends an operation.
+func (w *world) finishOp(op *history.Op, via *host, r history.Reply, done func(*history.Op)) {
+	op.Reply, op.End = r, w.now
+	w.recordOpResponse(op, via)
+	switch {
+	case op.Kind.Writes() && (op.Outcome == history.Acked || op.Outcome == history.Unmet):
+		w.counts.Writes++
+	case !op.Kind.Writes() && op.Outcome == history.Acked:
+		w.counts.Reads++
+	}
+	w.check.Answered(op, via.Agent())
+	done(op)
+}
+
+// outcomeOf says what a client may conclude from the answer to a write.
+func outcomeOf(kind history.Kind, resp server.Response) history.Outcome {
+	switch resp.Err {
+	case nil:
+		switch {
+		case resp.Result.OK:
+			return history.Acked
+		case kind.Conditional() && resp.Result.Err == "":
+			return history.Unmet
+		}
+		return history.Refused
+	case state.ErrNoLeader, state.ErrBusy, state.ErrTooLarge:
+		return history.Refused
+	}
+	return history.Unknown
+}
+
+// watch is a read that waits for a change: a blocking query. Package blocking
+// decides when it ends, as it does in api/read.go.
+type watch struct {
+	op        *history.Op
+	proc      *process
+	waiter    *radix.Waiter
+	lastIndex uint64 // the index of the View that was evaluated last
+	query     blocking.Query
+	finished  bool
+	done      func(*history.Op)
+}
+
+// watch evaluates a read on the newest View and, if it is to wait for a change,
+// again whenever what was read has changed.
+func (p *process) watch(op *history.Op, done func(*history.Op)) {
+	t := &watch{op: op, proc: p, query: blocking.Query{Index: op.Past}, done: done}
+	p.watches = append(p.watches, t)
+	t.perform(t.query.Begin(op.Mode, p.server.View()))
+}
+
+// perform performs an action of the query.
+func (t *watch) perform(action blocking.Action) {
+	p := t.proc
+	respond := func() {
+		if !t.finished {
+			t.respond(t.evaluate(p.server.View()))
+		}
+	}
+	switch action {
+	case blocking.Respond:
+		respond()
+	case blocking.Wait:
+		p.after(t.op.Wait, respond)
+		t.poll()
+	case blocking.AskLeader:
+		pending := true
+		onConfirm := func(resp server.Response) {
+			if pending && p.alive() {
+				pending = false
+				t.perform(t.query.Confirmed(resp.Err, p.server.View()))
+			}
+		}
+		p.after(blocking.LeaderTimeout, func() { onConfirm(server.Response{Err: errTimeout}) })
+		p.after(0, func() { p.read(state.Default, onConfirm) })
+	}
+}
+
+// poll evaluates, and then answers or waits.
+func (t *watch) poll() {
+	p := t.proc
+	t.waiter = radix.NewWaiter(func() {
+		p.host.world.check.Watches.Wakes(t.op, p, t.lastIndex)
+		p.after(0, t.wake)
+	})
+	view := p.server.View()
+	if found, index := t.evaluate(view); t.query.Changed(view, found, index, false) {
+		t.respond(found, index)
+	}
+}
+
+// wake looks again after what was read has changed.
+func (t *watch) wake() {
+	if t.finished {
+		return // it was answered meanwhile
+	}
+	t.waiter.Stop()
+	t.proc.host.world.check.Watches.Woken(t.op, t.proc, t.lastIndex)
+	t.poll()
+}
+
+// evaluate reads the view, and registers on what it reads if it waits.
+func (t *watch) evaluate(v *state.View) (rows []history.Row, index uint64) {
+	t.lastIndex = v.ClientIndex()
+	if t.op.Kind == history.TxnGet {
+		return t.readPair(v)
+	}
+	if t.op.Kind == history.List {
+		entries, index := v.KV.List(t.op.Key, t.waiter)
+		for _, e := range entries {
+			rows = append(rows, rowOf(e))
+		}
+		return rows, index
+	}
+	e, index := v.KV.Get(t.op.Key, t.waiter)
+	if e != nil {
+		rows = []history.Row{rowOf(e)}
+	}
+	return rows, index
+}
+
+func rowOf(e *kv.Entry) history.Row {
+	return history.Row{Key: e.Key, Value: string(e.Value), Index: e.ModifyIndex, ID: int(e.Flags)}
+}
+
+// respond ends the read. As in the API, an index is never 0.
+func (t *watch) respond(rows []history.Row, index uint64) {
+	p := t.proc
+	t.stop()
+	w := p.host.world
+	age := p.server.LastContact(p.now())
+	knownLeader := p.server.Status().Leader != ""
+	w.finishOp(t.op, p.host, history.Reply{Outcome: history.Acked, Index: max(index, 1), Found: rows, Known: knownLeader, Age: age}, t.done)
+}
+
+// failWatches ends the reads that wait, as the process ends.
+func (p *process) failWatches() {
+	for len(p.watches) > 0 {
+		t := p.watches[0]
+		t.stop()
+		p.host.world.finishOp(t.op, p.host, history.Reply{Outcome: history.Refused, Err: errCrashed}, t.done)
+	}
+}
+
+// stop ends the wait.
+func (t *watch) stop() {
+	if t.finished = true; t.waiter != nil {
+		t.waiter.Stop()
+	}
+	t.proc.watches = slices.DeleteFunc(t.proc.watches, func(other *watch) bool { return other == t })
+}
+
+// readPair reads a pair from a view, as the API does, and returns it as one
+// row; none if both keys are absent.
+func (t *watch) readPair(v *state.View) (rows []history.Row, index uint64) {
+	keys := t.op.Keys()
+	out := v.ReadTxn([]state.Operation{
+		{Verb: state.VerbGetOrEmpty, Entry: &kv.Entry{Key: keys[0]}},
+		{Verb: state.VerbGetOrEmpty, Entry: &kv.Entry{Key: keys[1]}},
+	})
+	if !t.proc.host.world.check.Transactions.Read(t.op, out) {
+		return nil, 0
+	}
+	second := out.Results[1].Entry
+	if second.ModifyIndex > 0 {
+		row := rowOf(second)
+		row.Key = t.op.Key
+		rows = []history.Row{row}
+	}
+	_, index = v.KV.Get(keys[1], nil) // of an absent key, too
+	return rows, index
+}
+
+// logRequest records a request of a workload, as a step that makes the same request.
+// Call it only if w.requests is set.
+func (w *world) logRequest(step string) {
+	*w.requests = append(*w.requests, fmt.Sprintf("at %v %s", max(w.now, 1), step))
+}
+
+// anyOutcome ends the text of a step whose request may have any outcome and take
+// any time.
+const anyOutcome = " outcome=any nowait=1"
+
+// requestStep returns the step that makes the request.
+func requestStep(o *history.Op) string {
+	var args string
+	if o.Kind.Puts() {
+		if value := strings.TrimRight(o.Value, "."); value != o.Value {
+			args = fmt.Sprintf(" %s size=%d", value, len(o.Value))
+		} else {
+			args = " " + value
+		}
+	}
+	switch {
+	case o.Kind.Conditional():
+		args += fmt.Sprintf(" index=%d", o.Want)
+	case !o.Kind.Writes():
+		args = " mode=" + modeNames[o.Mode]
+	}
+	if o.Past > 0 {
+		args += fmt.Sprintf(" index=%d wait=%v", o.Past, o.Wait)
+	}
+	if o.Datacenter != "" {
+		args += " dc=" + o.Datacenter
+	}
+	return fmt.Sprintf("%s %s%s via %s", o.Kind, o.Key, args, o.Via) + anyOutcome
+}
+
+// registerStep returns the step that registers the instance.
+func (a *app) registerStep() string {
+	line := fmt.Sprintf("register %s %s id=%s", a.host.name, a.def.Spec.Service, a.def.Spec.ID)
+	if len(a.def.Spec.Tags) > 0 {
+		line += " tag=" + a.def.Spec.Tags[0]
+	}
+	c := a.check()
+	interval := c.Probe.Interval
+	if c.Probe.Kind == local.KindTTL {
+		line, interval = line+" check=ttl", c.Probe.TTL
+	}
+	if line += fmt.Sprintf(" every=%v", interval); c.Policy.DeregisterAfter > 0 {
+		line += fmt.Sprintf(" reap=%v", c.Policy.DeregisterAfter)
+	}
+	return line
+}

@@ -1,0 +1,166 @@
+package world
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"praetor/catalog"
+	"praetor/internal/driver/forward"
+	"praetor/internal/roster"
+	"praetor/internal/state"
+	"praetor/sim/check"
+	"praetor/sim/history"
+)
+
+// wanRequestTimeout is how long a request to another datacenter may take, besides what a
+// blocking query waits.
+const wanRequestTimeout = 30 * time.Second
+
+// send makes a request in another datacenter. done is called once, unless the process
+// ends before. from is the datacenter that forwarded it here, and before is how it
+// came; both are zero for a request of this datacenter.
+func (m *wanMember) send(to, from string, r request, prevTrip *check.Trip, done func(resp []byte, err error)) {
+	pool, err := m.directory.Route(to, from)
+	if err != nil {
+		done(nil, err)
+		return
+	}
+	h, timeout := m.proc.host, cmp.Or(r.timeout, wanRequestTimeout)+r.wait
+	trip := h.world.check.Datacenters.Leaves(m.proc, prevTrip, timeout)
+	serve := r.serve
+	r.serve = func(at *process, reply func(any, error)) {
+		trip.Arrives(at)
+		if at.host.datacenter() == to {
+			serve(at, reply)
+			return
+		}
+		// It has come to the wrong datacenter.
+		at.wan.send(to, h.datacenter(), r, trip, func(b []byte, err error) { reply(json.RawMessage(b), err) })
+	}
+	f := &forwarding{request: r, from: m.proc, openConns: m.openConns, pool: pool, cluster: new(roster.Identity)}
+	f.done = func(resp []byte, err error) {
+		trip.Ends()
+		done(resp, err)
+	}
+	f.start(forward.Options{Timeout: timeout - r.wait})
+}
+
+// forwardToDatacenter carries out an operation in another datacenter, by way of a server there.
+// However often a write arrives there, it is one operation.
+func (w *world) forwardToDatacenter(op *history.Op, from *host, done func(*history.Op)) {
+	op.Group = w.datacenterNamed(op.Datacenter)
+	isWrite := op.Kind.Writes()
+	if isWrite {
+		w.check.Begun(op)
+	}
+	result := op
+	serve := func(at *process, reply func(any, error)) {
+		remoteOp := op
+		if !isWrite {
+			remoteOp = &history.Op{Ask: op.Ask, Client: op.Client, Via: at.host.name, Group: at.host.group, Begin: w.now}
+			w.check.Begun(remoteOp)
+		}
+		w.serveOp(remoteOp, at.host, func(op *history.Op) {
+			result = op
+			if errors.Is(op.Err, errCrashed) {
+				reply(nil, errCrashed)
+				return
+			}
+			reply(op.Index, nil)
+		})
+	}
+	r := request{name: op.Request(), readOnly: !isWrite, needsLeader: isWrite || op.Mode != state.Stale, wait: op.Wait, data: []byte(op.Value), serve: serve}
+	from.proc.wan.send(op.Datacenter, "", r, nil, func(_ []byte, err error) {
+		if err == nil {
+			done(result)
+			return
+		}
+		clientView := *op // what became of the write is known only over there
+		clientView.Reply, clientView.End = history.Reply{Outcome: history.Refused, Err: err}, w.now
+		if isWrite && (errors.Is(err, errTimeout) || errors.Is(err, errReset)) {
+			clientView.Outcome = history.Unknown
+		}
+		done(&clientView)
+	})
+}
+
+// runQuery executes a prepared query on a state. If there are no instances here, the
+// query asks other datacenters, one after the other, and waits for each answer. A
+// simulation with one goroutine cannot wait, so the query is executed anew, with the
+// same random numbers, after each answer.
+func (p *process) runQuery(v *state.View, q *catalog.Query, rng *rand.Rand, done func(catalog.Execution)) {
+	source := catalog.Asker{Node: p.host.name}
+	if p.wan == nil {
+		done(v.Catalog.Execute(q, source, catalog.Elsewhere{}, rng))
+		return
+	}
+	type remoteResult struct {
+		instances []catalog.Instance
+		err       error
+	}
+	seed, results, w := rng.Uint64(), map[string]remoteResult{}, p.host.world
+	deadline := w.now + failoverTimeout
+	var try func()
+	try = func() {
+		missing := ""
+		e := v.Catalog.Execute(q, source, catalog.Elsewhere{
+			Nearest: p.wan.directory.Names()[1:],
+			Ask: func(dc string, _ *catalog.Query) ([]catalog.Instance, error) {
+				a, ok := results[dc]
+				if !ok && missing == "" {
+					missing = dc
+				}
+				return a.instances, a.err
+			},
+		}, rand.New(rand.NewPCG(seed, 0)))
+		if missing == "" {
+			done(e)
+			return
+		}
+		if w.now >= deadline {
+			results[missing] = remoteResult{err: errTimeout}
+			try()
+			return
+		}
+		p.wan.query(missing, q, seed, (deadline-w.now)/2, func(instances []catalog.Instance, err error) {
+			results[missing] = remoteResult{instances, err}
+			try()
+		})
+	}
+	try()
+}
+
+// failoverTimeout is how long all datacenters that a query fails over to may take
+// together. As in the real agent, each has half of what is left of it.
+const failoverTimeout = 3500 * time.Millisecond
+
+// query lets another datacenter execute a prepared query, which need not be stored there.
+func (m *wanMember) query(to string, q *catalog.Query, seed uint64, timeout time.Duration, done func([]catalog.Instance, error)) {
+	w := m.proc.host.world
+	serve := func(at *process, reply func(any, error)) {
+		v, start := at.server.View(), w.now
+		instances := v.Catalog.Execute(q, catalog.Asker{Node: at.host.name}, catalog.Elsewhere{}, rand.New(rand.NewPCG(seed, 1))).Instances
+		w.check.Discovery.Executed(at.host, v, q, start, toAnswer(instances))
+		reply(instances, nil)
+	}
+	m.send(to, "", request{name: "query " + q.Name, readOnly: true, data: []byte(q.Name), serve: serve, timeout: timeout}, nil, decodeResponse(done))
+}
+
+// execute lets a server execute a prepared query.
+func (f *forwarder) execute(name string, rng *rand.Rand, done func(check.Answer)) {
+	var result check.Answer
+	f.send(request{name: "query " + name, readOnly: true, data: []byte(name), serve: func(at *process, reply func(any, error)) {
+		at.host.world.execute(at.host, name, rng, func(a check.Answer) {
+			result = a
+			reply(nil, nil)
+		})
+	}}, func(_ []byte, err error) {
+		if err != nil {
+			result = check.Answer{Err: err}
+		}
+		done(result)
+	})
+}

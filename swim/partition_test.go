@@ -1,0 +1,77 @@
+package swim
+
+import (
+	"testing"
+	"time"
+
+	"praetor/internal/dev/testdepth"
+)
+
+// falselyDeclaredDead runs a group in which trouble happens to one member. It returns the
+// healthy members that others than this one declared dead.
+func falselyDeclaredDead(t *testing.T, seed uint64, n int, injectFault func(g *cluster, faulty *node)) []string {
+	g := newCluster(t, seed)
+	g.jitter = time.Millisecond
+	g.startConverged(n)
+	g.run(10 * time.Second)
+	faulty := g.nodes[n-1]
+	var declaredDead []string
+	g.onEvent = func(observer *node, e Event) {
+		if e.Kind == Failed && observer != faulty && e.Member.Name != faulty.name {
+			declaredDead = append(declaredDead, e.Member.Name)
+		}
+	}
+	injectFault(g, faulty)
+	g.run(time.Minute)
+	if !g.converged() {
+		t.Errorf("seed %d: a minute later they do not agree", seed)
+	}
+	return declaredDead
+}
+
+// A member that was cut off believes that the others are dead, and they have
+// not heard of it. When it comes back, none of them is declared dead.
+func TestHealedPartitionCausesNoFalseFailures(t *testing.T) {
+	for seed := range testdepth.Pick[uint64](2, 8, 30) {
+		declaredDead := falselyDeclaredDead(t, seed+1, 20, func(g *cluster, faulty *node) {
+			g.linkDown = func(a, b int) bool { return a == faulty.host || b == faulty.host }
+			g.run(10*time.Second + time.Duration(g.rng.Int64N(int64(80*time.Second))))
+			g.linkDown = nil
+		})
+		if len(declaredDead) > 0 {
+			t.Errorf("seed %d: %v are declared dead, which were well", seed+1, declaredDead)
+		}
+	}
+}
+
+// Each member decides how long its suspicions last. If one waits for less time
+// than the others, they do not follow it.
+func TestShortSuspicionTimeoutAppliesOnlyLocally(t *testing.T) {
+	for seed := range uint64(10) {
+		g := newCluster(t, seed+1)
+		g.startConverged(8)
+		hasty := g.start("hasty", "hasty", 99, func(c *Config) {
+			c.ProbeInterval, c.ProbeTimeout = 100*time.Millisecond, 50*time.Millisecond
+			c.SuspicionMult, c.SuspicionMaxMult = 1, 1
+		})
+		g.join(hasty, 1)
+		g.run(10 * time.Second)
+		hastyFailures := 0
+		g.onEvent = func(observer *node, e Event) {
+			switch {
+			case e.Kind != Failed:
+			case observer == hasty:
+				hastyFailures++
+			default:
+				t.Errorf("seed %d: %s declares %s dead, which was away for two seconds", seed+1, observer.name, e.Member.Name)
+			}
+		}
+		g.linkDown = func(a, b int) bool { return a == 3 || b == 3 }
+		g.run(2 * time.Second)
+		g.linkDown = nil
+		g.run(30 * time.Second)
+		if hastyFailures == 0 {
+			t.Errorf("seed %d: the hasty one was patient: the test proves nothing", seed+1)
+		}
+	}
+}
